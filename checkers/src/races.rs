@@ -116,6 +116,7 @@ mod tests {
         let origin = Origin {
             node: "n0".into(),
             incarnation: 0,
+            is_at_shutdown: false,
             time: Time::ZERO,
         };
         for is_with_init in [false, true] {

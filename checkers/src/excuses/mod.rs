@@ -129,9 +129,6 @@ pub enum CircumstanceKind {
     Supervised,
     /// The run was cut short.
     EndedEarly,
-    /// The nodes are shutting down, and a write that followed the final reads has had no time to
-    /// spread.
-    LateWrite,
     /// The node is a member, but is down.
     NodeDown,
     /// The node may need a peer that is down for good.

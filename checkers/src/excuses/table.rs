@@ -3,8 +3,8 @@
 
 use super::CircumstanceKind::{
     self, AllAdaptersSilent, BackingOff, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError,
-    EarlierOutage, EndedEarly, Joining, LateWrite, Leaving, LineDiscarded, Live, MessageLoss,
-    NoPath, NoReconnect, NodeDown, OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter,
+    EarlierOutage, EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoPath,
+    NoReconnect, NodeDown, OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter,
     StoresNothing, Supervised, Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress,
     UnreachableState, Wiped,
 };
@@ -86,7 +86,6 @@ pub(super) const TABLE: &[Row] = &[
     row(CorruptedQuorum,    &[Exit, Panic],                     Any, AtEnd,  Doubt),
     row(OnlyCopy,           &[Convergence],                     Any, AtEnd,  Doubt),
     row(NoPath,             &[Convergence],                     Any, AtEnd,  Doubt),
-    row(LateWrite,          &[Convergence],                     Any, AtEnd,  Doubt),
     row(NodeDown,           &[Stall],                           Own, AtEnd,  Doubt),
     row(UncertainMember,    &[Stall],                           Any, AtEnd,  Doubt),
     row(LineDiscarded,      LIVENESS,                           Any, During, Doubt),

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::{NodeId, Time};
 
+use crate::excuses::Class;
 use crate::history::Nanos;
 use crate::kinds::AnomalyKind;
 use crate::verdict::Anomaly;
@@ -45,6 +46,8 @@ pub struct Origin {
     pub incarnation: u32,
     /// The time since the start of the run.
     pub time: Time,
+    /// `true` if the test had ended, and the process's stdin had been closed.
+    pub is_at_shutdown: bool,
 }
 
 /// A report that demonstrates a failure. Text from the node is escaped and may be truncated.
@@ -56,6 +59,9 @@ pub struct Evidence {
     pub incarnation: u32,
     /// The time of the report, in nanoseconds since the start of the run.
     pub time_ns: Nanos,
+    /// `true` if the test had ended, and the node's stdin had been closed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_at_shutdown: bool,
     /// The key of an `agree` report, as JSON text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
@@ -73,6 +79,7 @@ impl Evidence {
             node: origin.node.to_string(),
             incarnation: origin.incarnation,
             time_ns: origin.time.nanos(),
+            is_at_shutdown: origin.is_at_shutdown,
             key: None,
             value: None,
             details,
@@ -148,7 +155,15 @@ impl NodeAssertion {
             let _ = write!(text, "\n{}", evidence.describe());
         }
 
+        // A failure at the shutdown is about the final state, and the node cannot know whether the
+        // cluster has had enough time to converge.
+        let class = if failure.is_at_shutdown {
+            Class::Convergence
+        } else {
+            Class::Safety
+        };
         Anomaly {
+            class,
             node_name: Some(failure.node.clone()),
             assertion: Some(self.name.clone()),
             ..Anomaly::new(AnomalyKind::NodeAssertion, text).with_time(failure.time_ns)

@@ -8,6 +8,7 @@ fn record<S: AsRef<str>>(assertions: &mut NodeAssertions, lines: impl IntoIterat
         let origin = Origin {
             node: format!("n{}", index % 2).as_str().into(),
             incarnation: 0,
+            is_at_shutdown: false,
             time: Time(index * 1_000_000_000),
         };
         assertions.record(&origin, line.as_ref().as_bytes());

@@ -13,6 +13,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use super::profile::Profile;
+use crate::UnconfirmedRun;
 
 /// What the runs of a hunt covered.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -122,6 +123,8 @@ pub struct Undecided {
     /// The first line of the description of that run's main cause. It may contain unescaped text
     /// from nodes.
     pub first_reason: Option<String>,
+    /// The first such run in which an assertion of a node failed.
+    pub failed_assertion: Option<UnconfirmedRun>,
 }
 
 impl Coverage {
@@ -177,6 +180,11 @@ impl Coverage {
         let undecided = &mut self.undecided;
         undecided.runs += other.undecided.runs;
         undecided.runs_with_faults += other.undecided.runs_with_faults;
+        if undecided.failed_assertion.is_none() {
+            undecided
+                .failed_assertion
+                .clone_from(&other.undecided.failed_assertion);
+        }
         if undecided.first_headline.is_none() {
             undecided
                 .first_headline

@@ -11,8 +11,10 @@
 //! The correct variants tolerate every process and clock fault, power failures, and every fault on
 //! the links between nodes. They exit if their file is damaged. They assume that the requests of clients are not duplicated.
 //!
-//! The node has no assertions and tolerates the states that its bugs cause, so a bug shows only in
-//! the replies to clients. To learn Raft, read the built-in `raft` node instead.
+//! The node tolerates the states that its bugs cause, so a bug shows only in the replies to clients.
+//! The exception is `stale-count`, which has an assertion.
+//!
+//! To learn Raft, read the built-in `raft` node instead.
 
 mod message;
 mod raft;
@@ -23,7 +25,7 @@ mod variant;
 
 use std::time::Instant;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::raft::Raft;
 use crate::runtime::{Envelope, Protocol, Result, Setup};
@@ -77,5 +79,18 @@ impl Protocol for Raft {
     fn tick(&mut self, now: Instant) -> Result<()> {
         self.on_tick(now);
         Ok(())
+    }
+
+    fn finish(&self) {
+        if self.variant == Variant::StaleCount {
+            let end = self.storage.log_end();
+            let assertion = json!({
+                "assert": "agree",
+                "name": "same log, same count",
+                "key": [end.term, end.index],
+                "value": end.index + self.miscounted,
+            });
+            eprintln!("{assertion}");
+        }
     }
 }

@@ -65,6 +65,8 @@ pub(crate) struct Raft {
     pub(crate) storage: Storage,
     pub(crate) outbox: Outbox,
     pub(crate) variant: Variant,
+    /// The number of removed entries that [`Variant::StaleCount`] still counts.
+    pub(crate) miscounted: usize,
     id: String,
     /// All other nodes, whether or not they are members.
     peers: Vec<String>,
@@ -106,6 +108,7 @@ impl Raft {
             storage,
             outbox: setup.outbox,
             variant: setup.variant,
+            miscounted: 0,
             id: setup.id,
             peers,
             timer_scale: setup.timer_scale,
@@ -483,6 +486,7 @@ impl Raft {
         let mut index = prev_index;
         for entry in entries {
             if self.storage.term_at(index + 1) != Some(entry.term) {
+                self.miscounted += self.storage.last_index().saturating_sub(index);
                 self.storage.truncate(index);
                 self.storage.push(entry);
             }

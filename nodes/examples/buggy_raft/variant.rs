@@ -60,6 +60,9 @@ pub(crate) enum Variant {
     /// Truncates its log on every `append_entries`, even without a conflict. A delayed request
     /// removes acknowledged entries just before the leader fails.
     AlwaysTruncate,
+    /// Does not lower its count of stored entries when it truncates its log. A deposed leader then
+    /// reports too many. Clients cannot see that, so this variant has an assertion at EOF.
+    StaleCount,
 
     // Commit rules.
     /// Commits entries of earlier terms by counting replicas. A later leader overwrites them, as in

@@ -48,6 +48,9 @@ pub(crate) trait Protocol: Sized {
 
     /// Handles expired timers, and any work that a batch of messages shares.
     fn tick(&mut self, now: Instant) -> Result<()>;
+
+    /// Reports any assertions about the final state, once the input has ended.
+    fn finish(&self) {}
 }
 
 /// The inputs of a starting node.
@@ -134,6 +137,7 @@ pub(crate) fn run<P: Protocol>() -> Result<()> {
         while has_input {
             line.clear();
             if input.read_line(&mut line)? == 0 {
+                node.finish();
                 return Ok(());
             }
             node.receive(Instant::now(), serde_json::from_str(&line)?)?;

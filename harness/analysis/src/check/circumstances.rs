@@ -47,33 +47,7 @@ pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circ
     circumstances.extend(sockets::circumstances(run, requirements));
     circumstances.extend(progress::circumstances(run));
     circumstances.extend(stuck::circumstance(run));
-    circumstances.extend(late_write(run));
     circumstances
-}
-
-/// Returns the instant that stands for the shutdown of the nodes. It is later than every final read,
-/// even if a simulation has performed its last requests without any time passing.
-pub(super) fn shutdown(run: &FinishedRun) -> Time {
-    Time(run.milestones.end.nanos() + 1)
-}
-
-/// Returns the circumstance that our own check for progress has changed the state of a cluster
-/// after its final reads, if it has.
-fn late_write(run: &FinishedRun) -> Option<Circumstance> {
-    let mut probes = run.history.probes.iter();
-    let has_written = probes.any(|probe| run.workload.role(probe).writes());
-    if !has_written || run.nodes.len() == 1 {
-        return None;
-    }
-
-    let text = "Swelkie sent one more write after the final reads, which may not have reached all \
-                nodes before they were stopped";
-    let time = shutdown(run).nanos();
-    Some(Circumstance::new(
-        CircumstanceKind::LateWrite,
-        time..=time,
-        text,
-    ))
 }
 
 /// Returns the period from the end of the initial startup until `end`. The startup is left out

@@ -9,9 +9,10 @@ use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::set::Whereabouts;
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, Class, Metrics, MissingValue, Verdict, ViolationKind, Warning,
+    Anomaly, AnomalyKind, Class, Metrics, MissingValue, Phase, Verdict, ViolationKind, Warning,
 };
 use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_protocol::Time;
 
 use super::ruling::Gaps;
 use super::unanswered::{self, Ignored};
@@ -146,19 +147,37 @@ impl Observations {
     }
 }
 
-/// Checks the assertions of the nodes. An assertion that first fails while its node shuts down is
-/// classed as a failure to converge. It is about the final state, and the node cannot know whether
-/// it has had enough time to converge.
+/// Checks the assertions of the nodes.
 fn check_node_assertions(run: &FinishedRun) -> Verdict {
-    let end = run.milestones.end;
     let mut verdict = run.assertions.check();
     for anomaly in &mut verdict.anomalies {
-        if anomaly.kind == AnomalyKind::NodeAssertion && anomaly.time >= Some(end.nanos()) {
-            anomaly.class = Class::Convergence;
-            anomaly.scope.period = circumstances::until(run, circumstances::shutdown(run));
+        // An assertion of this class first failed at the shutdown.
+        if anomaly.kind == AnomalyKind::NodeAssertion && anomaly.class == Class::Convergence {
+            anomaly.scope.period = circumstances::until(run, run.milestones.end);
+            anomaly.text.extend(describe_last_write(run));
         }
     }
     verdict
+}
+
+/// Returns a further line for an assertion that failed at the shutdown, if our check for progress
+/// has written to a cluster just before.
+fn describe_last_write(run: &FinishedRun) -> Option<String> {
+    if run.nodes.len() == 1 {
+        return None;
+    }
+    let mut operations = run.history.operations.iter().chain(&run.history.probes);
+    let write = operations.rfind(|operation| {
+        operation.phase == Phase::Progress && run.workload.role(operation).writes()
+    })?;
+    Some(format!(
+        "\nThe assertion failed after stdin was closed at {}. Swelkie's last `{}`, which it sent to \
+         {} at {}, may still have been spreading then",
+        run.milestones.end,
+        write.f,
+        run.nodes[write.node],
+        Time(write.invoked),
+    ))
 }
 
 /// Returns a *gap*, which is a way in which the run tested less than it should (see [`Gaps`]), if

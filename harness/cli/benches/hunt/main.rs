@@ -9,7 +9,8 @@
 //! ```
 //!
 //! Each hunt has default flags, runs on one core, and ends at its first finding. Budgets are CPU
-//! time, which hardly depends on the load of the machine. Measuring it needs Linux.
+//! time, which hardly depends on the load of the machine. Measuring it needs Linux. With `--runs`,
+//! the results do not depend on the machine's speed either.
 //!
 //! The benchmark prints each hunt to stderr, and Markdown tables to stdout: the finds for each
 //! case, and the cost and the failing runs of each pattern and background.
@@ -54,6 +55,12 @@ struct Options {
     /// Give up on a hunt after this much CPU time
     #[arg(long, value_name = "SECONDS", default_value_t = 15.0)]
     budget: f64,
+    /// Give up after this many runs instead, so that the speed of the machine does not matter
+    #[arg(long, conflicts_with = "budget")]
+    runs: Option<usize>,
+    /// Fail if fewer than this many hunts find their bug
+    #[arg(long, value_name = "HUNTS", default_value_t = 0)]
+    min_found: usize,
     /// Shrink each finding for at most this much CPU time
     #[arg(long, value_name = "SECONDS")]
     shrink: Option<f64>,
@@ -139,6 +146,13 @@ fn main() -> Result<()> {
     }
     print_row("total", &all_hunts);
     patterns.print();
+
+    let found = all_hunts.iter().filter(|hunt| hunt.cause.is_some()).count();
+    ensure!(
+        found >= options.min_found,
+        "{found} hunts found their bug, expected at least {}",
+        options.min_found
+    );
     Ok(())
 }
 

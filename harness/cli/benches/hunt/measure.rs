@@ -40,7 +40,12 @@ pub(crate) struct Hunt {
 impl fmt::Display for Hunt {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let cause = self.cause.as_deref().unwrap_or("nothing");
-        write!(f, "{cause} after {:.2} s", self.cpu_seconds)?;
+        write!(
+            f,
+            "{cause} after {:.2} s and {} runs",
+            self.cpu_seconds,
+            self.runs.len()
+        )?;
         if let Some(size) = self.minimized {
             write!(f, "; {size}")?;
         }
@@ -103,7 +108,10 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
         let known_runs = hunt.runs.len();
         while log.read_line(&mut line)? > 0 && line.ends_with('\n') {
             hunt.runs.extend(Run::parse(&line));
-            hunt.cause = hunt.cause.or_else(|| cause(&line));
+            // A fast machine may have finished further runs since the last poll.
+            if options.runs.is_none_or(|limit| hunt.runs.len() <= limit) {
+                hunt.cause = hunt.cause.or_else(|| cause(&line));
+            }
             if line.contains("profiling finished") {
                 charged = used;
             }
@@ -120,7 +128,11 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
             charged = used;
         }
 
-        if used >= options.budget || (hunt.cause.is_some() && !options.keep_going) {
+        let is_spent = match options.runs {
+            Some(limit) => hunt.runs.len() > limit,
+            None => used >= options.budget,
+        };
+        if is_spent || (hunt.cause.is_some() && !options.keep_going) {
             break;
         }
     }

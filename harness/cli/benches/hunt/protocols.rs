@@ -27,6 +27,7 @@ pub(crate) const PROTOCOLS: &[Protocol] = &[
             "no-dir-sync",
             "no-prev-term",
             "always-truncate",
+            "stale-count",
             "figure-8",
             "minority-commit",
             "commit-unmatched",

@@ -118,6 +118,10 @@ impl HuntArguments {
                 Ok(names) => names.split(',').map(str::to_owned).collect(),
                 Err(_) => Vec::new(),
             },
+            profile_seed: std::env::var("SWELKIE_TEST_PROFILE_SEED")
+                .ok()
+                .and_then(|seed| seed.parse().ok())
+                .unwrap_or(0),
         }
     }
 }

@@ -2,6 +2,7 @@
 //! cause of failure, with a run that it has shrunk to a small example.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use itertools::Itertools as _;
@@ -10,6 +11,7 @@ use swelkie::search::{Coverage, Finding, HuntReport, OptionalFault};
 use swelkie::shards::ShardProblem;
 use swelkie::suite::{self, Results};
 use swelkie::{Harness, RunSpec};
+use swelkie_checkers::AnomalyKind;
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{alternatives, counted, grouped};
 use swelkie_protocol::units::short_duration;
@@ -76,6 +78,16 @@ pub(super) fn summary(
             safe(key)
         ));
     }
+
+    let mut unconfirmed: BTreeMap<String, String> = report
+        .unconfirmed
+        .iter()
+        .map(|(key, run)| (key.clone(), run.command.clone()))
+        .collect();
+    if let Some(run) = &coverage.undecided.failed_assertion {
+        warnings.push("an assertion failed in a run that ended without a verdict".to_owned());
+        unconfirmed.insert(AnomalyKind::NodeAssertion.to_string(), run.command.clone());
+    }
     warnings.extend(coverage.warnings.lines());
 
     // Warn here about faults that had no effect. The hunt sets `optional = true` on the faults in
@@ -106,11 +118,7 @@ pub(super) fn summary(
         coverage: describe_coverage(coverage, spec),
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed: spec.seed().0,
-        unconfirmed: report
-            .unconfirmed
-            .iter()
-            .map(|(key, run)| (key.clone(), run.command.clone()))
-            .collect(),
+        unconfirmed,
         causes: findings
             .map(|finding| describe_finding(finding, coverage, spec, harness))
             .collect(),

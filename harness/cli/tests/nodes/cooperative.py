@@ -2,6 +2,8 @@
 """A `g-set` node that gossips every second, and answers `init` once it has heard from a peer.
 
 With the argument `agree`, it asserts during its shutdown that all nodes have the same set.
+With `versioned`, it asserts that only of sets with the same size.
+With `late-read`, it fails an assertion after each read once it has run for 10 s.
 With `hang`, it never answers `init` after a restart.
 """
 import json
@@ -10,6 +12,7 @@ import sys
 import threading
 import time
 
+started = time.monotonic()
 lock = threading.Lock()
 init = json.loads(sys.stdin.readline())
 me = init["dest"]
@@ -52,7 +55,11 @@ for message in map(json.loads, sys.stdin):
             reply(message)
         else:
             reply(message, value=sorted(elements))
+            if "late-read" in sys.argv and time.monotonic() > started + 10:
+                assertion = {"assert": "always", "name": "early", "ok": False}
+                print(json.dumps(assertion), file=sys.stderr, flush=True)
 
-if "agree" in sys.argv:
-    assertion = {"assert": "agree", "name": "final set", "key": 0, "value": sorted(elements)}
+if "agree" in sys.argv or "versioned" in sys.argv:
+    key = len(elements) if "versioned" in sys.argv else 0
+    assertion = {"assert": "agree", "name": "final set", "key": key, "value": sorted(elements)}
     print(json.dumps(assertion), file=sys.stderr, flush=True)

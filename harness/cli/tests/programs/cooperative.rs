@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
-use swelkie_checkers::excuses::CircumstanceKind;
 
 use crate::common::{Run, report_json};
 
@@ -41,16 +40,31 @@ fn init_times_out_only_while_the_peers_can_be_reached() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn write_after_the_final_reads_does_not_fail_an_assertion_about_the_final_state() {
+fn assertion_at_eof_fails_the_run_and_mentions_the_last_write() {
     let report = simulation("agree", 3).report();
     assert_eq!(
         report.validity,
-        Validity::Unknown,
+        Validity::Invalid,
         "{}",
         report_json(&report)
     );
+    assert!(report.anomalies[0].text.contains("Swelkie's last `add`"));
+
     assert_eq!(
-        report.anomalies[0].excuse,
-        Some(CircumstanceKind::LateWrite)
+        simulation("versioned", 3).report().validity,
+        Validity::Valid
     );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn assertion_at_the_last_instant_of_a_run_is_not_one_at_eof() {
+    let run = simulation("late-read", 3).with(|options| options.recovery_fixed = Some(true));
+    let report = run.report();
+    assert_eq!(report.validity, Validity::Invalid);
+    assert_eq!(
+        report.anomalies[0].time,
+        Some(report.milestones.end.nanos())
+    );
+    assert!(!report.anomalies[0].text.contains("stdin"));
 }

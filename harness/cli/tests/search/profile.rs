@@ -8,7 +8,7 @@ use std::time::Duration;
 use regex_lite::Regex;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::command;
+use crate::common::{command, example};
 
 /// The line in which a hunt has logged its profile.
 #[derive(Debug)]
@@ -17,10 +17,15 @@ struct Profile(String);
 impl Profile {
     /// Starts a hunt, and interrupts it as soon as it has profiled the node.
     fn measure(flags: &str) -> Profile {
+        Profile::measure_with_seed(flags, 0)
+    }
+
+    fn measure_with_seed(flags: &str, seed: u64) -> Profile {
         let directory = tempfile::tempdir().unwrap();
         let line = format!("hunt --jobs 1 {flags}");
         let mut hunt = command(directory.path(), &Vec::from_iter(line.split(' ')))
             .env("RUST_LOG", "swelkie_search::profile=info")
+            .env("SWELKIE_TEST_PROFILE_SEED", seed.to_string())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .spawn()
@@ -154,4 +159,63 @@ fn live_profile_measures_the_recovery_time() {
          --rate 200 --agreement 0",
     );
     assert!(!profile.duration("recovery_time").is_zero(), "{profile:?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn quick_failover_is_noticed() {
+    for seed in 0..3 {
+        let profile = Profile::measure_with_seed(
+            "-w lin-kv --builtin raft:election=80ms,heartbeat=20ms",
+            seed,
+        );
+        assert_eq!(profile.field("has_failover"), "true", "{seed}");
+    }
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_luck_decides_no_property_of_a_profile() {
+    const DECISIONS: [&str; 8] = [
+        "has_failover",
+        "rejects_requests",
+        "has_growing_messages",
+        "has_peer_traffic",
+        "has_connections",
+        "is_diskless",
+        "uses_sockets",
+        "is_valid",
+    ];
+
+    let [raft, paxos, log] =
+        ["buggy_raft", "buggy_paxos", "buggy_log"].map(|name| example(name).display().to_string());
+    for (flags, has_failover) in [
+        (format!("-w lin-kv --bin {raft} log-reads"), true),
+        (format!("-w lin-kv --bin {raft} read-index 0.5"), true),
+        (format!("-w lin-kv --bin {paxos} correct"), false),
+        (format!("-w kafka --bin {log} correct"), true),
+        ("-w lin-kv --builtin raft".to_owned(), true),
+        ("-w lin-kv --builtin lin-kv-proxy".to_owned(), false),
+        ("-w txn-list-append --builtin txn".to_owned(), false),
+        ("-w g-counter --builtin g-counter".to_owned(), false),
+        ("-w broadcast --builtin flood-retry".to_owned(), false),
+        ("-w broadcast --builtin set-hash".to_owned(), false),
+    ] {
+        let first = Profile::measure(&flags);
+        assert_eq!(
+            first.field("has_failover"),
+            has_failover.to_string(),
+            "{flags}"
+        );
+        for seed in 1..20 {
+            let profile = Profile::measure_with_seed(&flags, seed);
+            for name in DECISIONS {
+                assert_eq!(
+                    profile.field(name),
+                    first.field(name),
+                    "{name} of `{flags}` with seed {seed}"
+                );
+            }
+        }
+    }
 }

@@ -78,6 +78,8 @@ pub trait Core {
     fn unresponsive_nodes(&self) -> Vec<usize> {
         Vec::new()
     }
+    /// Tells the core that the driver now closes the stdin of the processes.
+    fn begin_shutdown(&mut self) {}
     /// Returns `true` if the core has finished because it was interrupted.
     fn was_interrupted(&self) -> bool {
         false
@@ -111,6 +113,10 @@ impl Core for Engine {
 
     fn unresponsive_nodes(&self) -> Vec<usize> {
         Engine::unresponsive_nodes(self)
+    }
+
+    fn begin_shutdown(&mut self) {
+        Engine::begin_shutdown(self);
     }
 
     fn was_interrupted(&self) -> bool {

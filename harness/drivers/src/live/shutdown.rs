@@ -76,6 +76,7 @@ impl<C: Core> Driver<'_, C> {
     }
 
     fn close_inputs(&mut self) {
+        self.core.begin_shutdown();
         for process_id in ProcessId::all(self.nodes.len()) {
             self.close_stdin(process_id);
             // Read the node's stdout at full speed again. Otherwise the node could block on stdout,

@@ -89,6 +89,8 @@ impl Driver<'_> {
     ///
     /// Returns the first process that ended as a [runaway](Ending::Runaway).
     fn stop_nodes(&mut self) -> Option<ProcessId> {
+        self.engine.begin_shutdown();
+
         let end = self.now;
         let mut wasted_calls = 0;
         let mut runaway = None;

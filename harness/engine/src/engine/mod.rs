@@ -58,6 +58,8 @@ pub struct Engine {
     programs: Option<ClientPrograms>,
     stages: Stages,
     assertions: NodeAssertions,
+    /// `true` once the driver has begun to close the stdin of the processes, after the run.
+    is_shutting_down: bool,
     races: DataRaces,
     socket_usage: SocketUsage,
     topology: Option<Topology>,
@@ -111,6 +113,7 @@ impl Engine {
             programs,
             stages,
             assertions: NodeAssertions::default(),
+            is_shutting_down: false,
             races: DataRaces::default(),
             socket_usage: SocketUsage::default(),
             topology,
@@ -155,6 +158,12 @@ impl Engine {
         self.on_input(now, input);
         self.advance(now);
         self.count_events(now, 1);
+    }
+
+    /// Records that the run has finished, and that the driver now closes the stdin of the processes.
+    /// The assertions that follow are about the final state.
+    pub fn begin_shutdown(&mut self) {
+        self.is_shutting_down = true;
     }
 
     /// Returns `true` if any process has reported or declared an assertion.
@@ -211,6 +220,7 @@ impl Engine {
             node: self.cx.directory.process_name(id.process).clone(),
             incarnation: id.incarnation,
             time,
+            is_at_shutdown: self.is_shutting_down,
         }
     }
 

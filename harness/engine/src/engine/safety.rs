@@ -124,7 +124,7 @@ impl Engine {
         // Stop checking once the checker has run out of budget, because it would do so again on
         // every longer history.
         checks.stops_early = !verdict.is_out_of_budget;
-        self.is_unsafe(now, &verdict)
+        self.is_unsafe(&verdict)
     }
 
     /// Returns `true` if a check of a run that waits for its nodes is due, and finds a violation.
@@ -152,7 +152,7 @@ impl Engine {
         checks.has_checked_round |= has_failed_round;
 
         let verdict = self.operations.workload().check(self.operations.history());
-        if !self.is_unsafe(now, &verdict) {
+        if !self.is_unsafe(&verdict) {
             return false;
         }
 
@@ -167,15 +167,12 @@ impl Engine {
     }
 
     /// Returns `true` if the workload's `verdict` or an assertion shows a violation of safety.
-    fn is_unsafe(&self, now: Time, verdict: &Verdict) -> bool {
-        // Ignore an assertion that failed at this very instant. If the run ended now, the failure
-        // would count as one about the final state, and the early end would excuse it.
-        let is_earlier = |failure: &Anomaly| failure.time.is_some_and(|time| time < now.nanos());
+    fn is_unsafe(&self, verdict: &Verdict) -> bool {
         let failures = self.assertions.check().anomalies;
-
-        verdict.anomalies.iter().any(Anomaly::is_irrefutable)
-            || failures
-                .iter()
-                .any(|each| each.is_irrefutable() && is_earlier(each))
+        verdict
+            .anomalies
+            .iter()
+            .chain(&failures)
+            .any(Anomaly::is_irrefutable)
     }
 }

@@ -54,9 +54,6 @@ pub use finding::{Finding, Reproduction};
 pub use groups::RunId;
 pub use optional_fault::OptionalFault;
 
-/// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
-const PROFILE_SEED: u64 = 0;
-
 /// The minimum number of runs that a hunt must complete before it may pass, unless the user has
 /// asked for fewer.
 const MIN_RUNS: u64 = 10;
@@ -89,6 +86,9 @@ pub struct Hunt {
     options: SearchOptions,
     fail_fast: bool,
     disabled_patterns: Vec<String>,
+    /// The seed of the runs that profile the node. It does not follow the hunt's seed, so that all
+    /// hunts agree on the profile.
+    profile_seed: u64,
     stages: Vec<Stage>,
     first_run: RunSpec,
 }
@@ -137,9 +137,16 @@ impl Hunt {
             options,
             fail_fast,
             disabled_patterns: Vec::new(),
+            profile_seed: 0,
             stages,
             first_run,
         })
+    }
+
+    /// Profiles the node with another `seed`, so that a test can check that luck does not decide the
+    /// profile.
+    pub fn set_profile_seed(&mut self, seed: u64) {
+        self.profile_seed = seed;
     }
 
     /// Disables the patterns and backgrounds (see `swarm::table`) with these `names`, so that a
@@ -229,6 +236,12 @@ impl Hunt {
                 Err(error) => outcome.record_error(&error.into()),
             }
         }
+        if let Some(spec) = tally.undecided_assertion {
+            match runner.save_unconfirmed(&spec) {
+                Ok(run) => outcome.coverage.undecided.failed_assertion = Some(run),
+                Err(error) => outcome.record_error(&error.into()),
+            }
+        }
 
         let groups = groups::merge(tally.groups);
         if !groups.is_empty() {
@@ -281,7 +294,7 @@ impl Hunt {
             profile: &Profile::unmeasured(&self.spec)?,
             disabled: &[],
         };
-        let spec = swarm.draw(Stage::FaultFree, PROFILE_SEED).spec;
+        let spec = swarm.draw(Stage::FaultFree, self.profile_seed).spec;
         let needs_recovery_time = self.spec.recovery.is_none();
         let recovery_wait = (needs_recovery_time && !spec.sim()).then_some(MAX_LIVE_RECOVERY);
 

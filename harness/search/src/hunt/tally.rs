@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use swelkie_checkers::Class;
+use swelkie_checkers::{Class, Validity};
 use swelkie_spec::RunSpec;
 use swelkie_store::RunError;
 
@@ -27,6 +27,8 @@ pub(super) struct Tally {
     pub groups: Vec<FailureGroup>,
     /// The keys of the failures whose confirmation was skipped or cut short, each with its last run.
     pub unconfirmed: BTreeMap<String, RunSpec>,
+    /// The first run that has no verdict, although an assertion of a node failed in it.
+    pub undecided_assertion: Option<RunSpec>,
     /// The error that has ended the search, if any.
     pub error: Option<RunError>,
     /// The keys of the failures that have had a confirmation, whatever its result.
@@ -105,6 +107,14 @@ impl Tally {
         }
         self.coverage.merge(&Coverage::of(&run.report));
         self.single_runs += u64::from(matches!(stage, Stage::Single(_)));
+
+        let mut assertions = run.report.assertions.iter();
+        if run.report.validity == Validity::Unknown
+            && assertions.any(|each| each.kind.is_invariant() && each.failed > 0)
+        {
+            self.undecided_assertion
+                .get_or_insert_with(|| as_judged(draw.spec.clone(), &run.report));
+        }
 
         for (key, spec) in &run.unconfirmed {
             if let Some(index) = self.group_of(key, draw) {

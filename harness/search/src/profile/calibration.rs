@@ -24,7 +24,9 @@ use swelkie_store::{ExitStatus, RunError, Watcher};
 use super::delays::Delays;
 use super::journal::Traffic;
 use super::logs::Logs;
-use super::outage::{Attempt, AttemptResult, Outage, local_operations, rejects_requests};
+use super::outage::{
+    Attempt, AttemptResult, Outage, count_disturbed, local_operations, rejects_requests,
+};
 use super::{Cost, MIN_TIMER_INTERVALS, Profile, median};
 use crate::runner::{Rules, Runner};
 
@@ -46,9 +48,14 @@ const MAX_PAUSED_NODES: usize = 5;
 /// The number of operations that clients invoke during one pause. More operations measure the
 /// failover time more precisely.
 const OPERATIONS_PER_PAUSE: f64 = 75.0;
-/// An outage counts as a failover only if it spans at least this many operations. A shorter one may
-/// be a coincidence.
-const MIN_FAILOVER_OPERATIONS: usize = 2;
+/// An outage counts as a failover only if it disturbs at least this many operations. Fewer may be a
+/// coincidence.
+const MIN_FAILOVER_OPERATIONS: usize = 4;
+/// The length of a brief pause, as a share of a usual one. A failover that takes longer spans more
+/// than twelve operations of the usual pause, which is enough to notice it there.
+const BRIEF_PAUSE_SHARE: f64 = 12.0 / OPERATIONS_PER_PAUSE;
+/// The number of operations during a brief pause. With the usual timers, that is 300 per second.
+const OPERATIONS_PER_BRIEF_PAUSE: f64 = 150.0;
 /// The number of clients per node. It is high enough that some clients stay free while others wait
 /// for a timeout.
 const CLIENTS_PER_NODE: usize = 16;
@@ -298,6 +305,10 @@ impl<'a> Calibration<'a> {
             pause_results.traffic.push(records.traffic);
 
             let Some(node) = first_missed else {
+                if outages.is_empty() {
+                    let brief = expected.min(limit).mul_f64(BRIEF_PAUSE_SHARE);
+                    outages = self.run_brief_pauses(baseline, brief)?;
+                }
                 pause_results.failover = typical_outage(&outages, baseline);
                 break;
             };
@@ -310,6 +321,43 @@ impl<'a> Calibration<'a> {
             nodes = vec![node];
         }
         Ok(pause_results)
+    }
+
+    /// Looks for a failover that is so quick that few operations of the usual pauses fall into it.
+    /// Pauses each node for `length` under a much higher rate, and returns the outages.
+    ///
+    /// This is skipped if the workload does not order its operations, and so needs no leader.
+    fn run_brief_pauses(
+        &mut self,
+        baseline: &Baseline,
+        length: Duration,
+    ) -> Result<Vec<Duration>, RunError> {
+        if !self
+            .fault_free
+            .workload_properties()
+            .search
+            .orders_operations
+        {
+            return Ok(Vec::new());
+        }
+
+        let mut nodes = self.fault_free.nodes();
+        nodes.truncate(MAX_PAUSED_NODES);
+        let pauses = plan_pauses(nodes, baseline.startup_time, length);
+
+        let mut spec = self.pausing_spec(&pauses);
+        spec.rate = Some(self.rate(OPERATIONS_PER_BRIEF_PAUSE, length));
+        // Add clients, because an outage holds up more of them at this rate.
+        if self.given.concurrency.is_none() && self.given.client.is_none() {
+            spec.concurrency = Some(Concurrency::PerNode(8 * CLIENTS_PER_NODE));
+        }
+        let records = self.run(&spec)?;
+
+        // Ignore an outage that does not end, because the rate may be too high for the cluster.
+        let outages = pauses
+            .iter()
+            .filter_map(|pause| records.outage_during(pause, baseline));
+        Ok(outages.filter(|outage| !outage.is_zero()).collect())
     }
 
     /// Returns a run that has the `pauses`, followed by a restart of the last node. The restart
@@ -523,7 +571,10 @@ impl Records {
             Outage::find(&attempts, patience)
         };
         match outage {
-            Outage::Ended { operations } if operations >= MIN_FAILOVER_OPERATIONS => {
+            Outage::Ended { operations }
+                if count_disturbed(&attempts[..operations], patience)
+                    >= MIN_FAILOVER_OPERATIONS =>
+            {
                 Some(attempts[operations].invoked - start)
             }
             Outage::None | Outage::Ended { .. } => Some(Duration::ZERO),

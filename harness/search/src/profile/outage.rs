@@ -190,6 +190,16 @@ pub(super) fn local_operations(attempts: &[Attempt]) -> BTreeSet<String> {
     }
 }
 
+/// Returns the number of `attempts` that failed, or took longer than `patience`.
+pub(super) fn count_disturbed(attempts: &[Attempt], patience: Duration) -> usize {
+    let results = attempts
+        .iter()
+        .map(|attempt| attempt.result_within(patience));
+    results
+        .filter(|result| *result == AttemptResult::Disturbed)
+        .count()
+}
+
 fn count(results: &[AttemptResult], wanted: AttemptResult) -> usize {
     results.iter().filter(|result| **result == wanted).count()
 }

@@ -247,14 +247,14 @@ impl<'a> Swarm<'a> {
     fn choose_pattern(self, seed: Seed) -> Option<&'static Pattern> {
         let nodes = self.nodes(self.unusual_size(seed).unwrap_or(SMALL_CLUSTER));
         let cluster = self.cluster(seed, &nodes, None);
-        let system = self.system() as usize;
+        let system = self.system();
 
         let times = PATTERNS
             .iter()
-            .filter(|pattern| pattern.weights[system] > 0.0 && self.applies(pattern, cluster))
+            .filter(|pattern| pattern.weight(system) > 0.0 && self.applies(pattern, cluster))
             .map(|pattern| {
                 let uniform: f64 = seed.child(pattern.name).fork("choice").random();
-                (-libm::log(uniform) / pattern.weights[system], pattern)
+                (-libm::log(uniform) / pattern.weight(system), pattern)
             });
         let earliest = times.min_by(|(first, _), (second, _)| first.total_cmp(second));
         earliest.map(|(_, pattern)| pattern)

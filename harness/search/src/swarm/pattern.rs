@@ -23,6 +23,24 @@ pub(super) struct Pattern {
     pub series: &'static [Series],
 }
 
+impl Pattern {
+    /// Returns the relative frequency of the pattern in the runs of a `system`.
+    ///
+    /// Profiling can be wrong about whether a cluster has a leader. Each of those two kinds of system
+    /// therefore gets a share of the other's patterns, so that a wrong guess only costs time.
+    pub(super) fn weight(&self, system: System) -> f64 {
+        const BORROWED_SHARE: f64 = 0.1;
+
+        let own = self.weights[system as usize];
+        let other = match system {
+            System::Leader => System::Leaderless,
+            System::Leaderless => System::Leader,
+            System::Unordered | System::Local => return own,
+        };
+        own.max(BORROWED_SHARE * self.weights[other as usize])
+    }
+}
+
 /// A row that adds faults to some runs of any [`Pattern`] that has faults.
 pub(super) struct Background {
     pub name: &'static str,

@@ -50,6 +50,9 @@ pub struct HuntOptions {
     /// a random schedule. The benchmark leaves patterns out to measure how much each contributes.
     #[doc(hidden)]
     pub disabled_patterns: Vec<String>,
+    /// The seed of the runs that measure the node before the search. Only tests change it.
+    #[doc(hidden)]
+    pub profile_seed: u64,
 }
 
 /// Searches for failures of the node in `spec`, and minimizes one run for each cause.
@@ -83,6 +86,7 @@ impl Hunt {
         let mut search =
             swelkie_search::Hunt::new(spec, options.search, options.fail_fast, &options.harness)?;
         search.disable_patterns(&options.disabled_patterns);
+        search.set_profile_seed(options.profile_seed);
 
         let mut tests: Vec<TestCase> = search
             .stages()

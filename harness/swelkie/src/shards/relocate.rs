@@ -37,7 +37,8 @@ impl Relocation<'_> {
                         self.move_path(directory);
                     }
                 }
-                for run in hunt.report.unconfirmed.values_mut() {
+                let undecided = &mut hunt.report.coverage.undecided.failed_assertion;
+                for run in hunt.report.unconfirmed.values_mut().chain(undecided) {
                     self.move_spec(&mut run.spec);
                     run.command = self.harness.format_command(&run.spec);
                 }
