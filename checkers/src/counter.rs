@@ -774,7 +774,7 @@ mod tests {
             let found = verdict.anomalies.iter().map(|each| each.kind.as_str());
             assert_eq!(found.collect_vec(), anomalies, "{rounds:?}");
             assert_eq!(verdict.validity == Validity::Invalid, !anomalies.is_empty());
-            let warned = verdict.warnings.iter().map(|each| each.kind);
+            let warned = verdict.warnings.iter().map(|each| each.kind.as_str());
             assert_eq!(warned.collect_vec(), warnings, "{rounds:?}");
             assert_eq!(
                 final_reads_agree(&history),

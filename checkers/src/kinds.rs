@@ -485,6 +485,8 @@ named_kinds! {
         DifferentSums = "different-sums",
         /// a read was marked as final before the last write had ended.
         EarlyFinalRead = "early-final-read",
+        /// events with the same time may have happened in another order.
+        EqualTimes = "equal-times",
         /// a node did not return an offset that had been committed.
         ForgottenCommits = "forgotten-commits",
         /// the checker could not search for every kind of anomaly.
@@ -517,8 +519,12 @@ named_kinds! {
         UnknownBalances = "unknown-balances",
         /// the nodes used too many names for their assertions.
         UnlistedAssertions = "unlisted-assertions",
+        /// the times in a file decrease in places.
+        UnorderedTimes = "unordered-times",
         /// some nodes have no final read.
         UnreadNodes = "unread-nodes",
+        /// the operations on some keys tested nothing.
+        UntestedKeys = "untested-keys",
     }
 }
 
@@ -538,6 +544,7 @@ impl CaveatKind {
             | Self::Other(_) => true,
             Self::DifferentSums
             | Self::EarlyFinalRead
+            | Self::EqualTimes
             | Self::IncompleteCheck
             | Self::IndeterminateTransfers
             | Self::MissingItems
@@ -548,7 +555,9 @@ impl CaveatKind {
             | Self::PooledReads
             | Self::UncheckedErrors
             | Self::UnknownBalances
-            | Self::UnreadNodes => false,
+            | Self::UnorderedTimes
+            | Self::UnreadNodes
+            | Self::UntestedKeys => false,
         }
     }
 }

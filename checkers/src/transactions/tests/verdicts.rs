@@ -5,7 +5,7 @@ use itertools::Itertools as _;
 use crate::history::{History, Outcome, Value};
 use crate::testing::{HistoryBuilder, assert_verdict, fail, ok};
 use crate::transactions::{DataType, Model, check, check_with_budget};
-use crate::{CaveatKind, Metric, Validity, Verdict};
+use crate::{Metric, Validity, Verdict};
 
 use super::model;
 

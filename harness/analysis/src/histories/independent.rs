@@ -4,7 +4,7 @@
 //! of their own, which is checked alone.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_checkers::{History, Metric, Validity, Verdict, stats};
+use swelkie_checkers::{CaveatKind, History, Metric, Validity, Verdict, stats};
 use swelkie_protocol::text::{counted, list, short};
 use swelkie_workloads::Workload;
 
@@ -141,7 +141,7 @@ pub(super) fn check(
             describe_keys(untested.iter()),
             verdict.anomalies[0].text
         );
-        combined.warn("untested-keys", text);
+        combined.warn(CaveatKind::UntestedKeys, text);
     }
 
     tested.sort_by_key(|(_, verdict)| verdict.validity);

@@ -23,7 +23,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::seq::SliceRandom as _;
-use swelkie_checkers::{AnomalyKind, History, Nanos, TieRule, Validity, Verdict};
+use swelkie_checkers::{AnomalyKind, CaveatKind, History, Nanos, TieRule, Validity, Verdict};
 use swelkie_protocol::{Rng, Seed};
 
 use super::error::Error;
@@ -148,7 +148,7 @@ fn search_orders(
     let mut verdict = check_text(&join(&lines), Order::Overlapping(&ambiguous))?;
     if verdict.validity == Validity::Invalid {
         verdict.warn(
-            "equal-times",
+            CaveatKind::EqualTimes,
             "operations with the same `time` may be numbered in another order than in the file",
         );
         return Ok(verdict);
@@ -158,7 +158,7 @@ fn search_orders(
         verdict = check_text(&join(&lines), Order::Possible)?;
         if verdict.validity != Validity::Invalid {
             verdict.warn(
-                "equal-times",
+                CaveatKind::EqualTimes,
                 "the history is invalid in the order of its lines, but not in another order of the \
                  events of different processes with the same `time`; if the lines are in their \
                  true order, remove `time`",
@@ -352,7 +352,7 @@ mod tests {
                 foreign
                     .warnings
                     .iter()
-                    .any(|each| each.kind == "equal-times")
+                    .any(|each| each.kind == CaveatKind::EqualTimes)
             );
             assert_eq!(
                 verdict(events, true).validity,
@@ -366,7 +366,7 @@ mod tests {
             unaffected
                 .warnings
                 .iter()
-                .all(|each| each.kind != "equal-times")
+                .all(|each| each.kind != CaveatKind::EqualTimes)
         );
     }
 

@@ -3,8 +3,8 @@
 use std::io::Read;
 
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Verdict, coverage, stats,
-    transactions,
+    Anomaly, AnomalyKind, CaveatKind, Metric, Operation, Outcome, Phase, Validity, Verdict,
+    coverage, stats, transactions,
 };
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{FinalReads, ImportedHistory, Workload, progress};
@@ -102,7 +102,7 @@ pub(super) fn check_recording(
 pub(super) fn add_facts(recording: &Recording, verdict: &mut Verdict) {
     if recording.clock.decreased {
         verdict.warn(
-            "unordered-times",
+            CaveatKind::UnorderedTimes,
             "`time` decreases in places; events were checked in the order of the file",
         );
     }

@@ -2,7 +2,6 @@
 //! cause of failure, with a run that it has shrunk to a small example.
 
 use std::collections::BTreeMap;
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use itertools::Itertools as _;

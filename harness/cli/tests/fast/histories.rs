@@ -475,10 +475,14 @@ fn linearizable_counters_and_sets_have_no_stale_reads() {
 }
 
 /// Returns the kinds of the warnings about a valid history.
-fn warning_kinds(workload: &dyn Workload, operations: &str) -> Vec<&'static str> {
+fn warning_kinds(workload: &dyn Workload, operations: &str) -> Vec<String> {
     let verdict = histories::check(&mut edn(operations).as_bytes(), workload).unwrap();
     assert_eq!(verdict.validity, Valid, "{verdict:?}");
-    verdict.warnings.iter().map(|each| each.kind).collect()
+    verdict
+        .warnings
+        .iter()
+        .map(|each| each.kind.to_string())
+        .collect()
 }
 
 #[test]
@@ -642,7 +646,7 @@ fn sets_use_nodes_and_markers_where_present() {
         let warned: Vec<_> = verdict
             .warnings
             .iter()
-            .map(|warning| warning.kind.clone())
+            .map(|warning| warning.kind.as_str())
             .collect();
         assert_eq!(
             [found.join(" "), warned.join(" ")],
@@ -757,7 +761,7 @@ fn warns_without_read_dependencies() {
         let kinds: Vec<_> = verdict
             .warnings
             .iter()
-            .map(|warning| warning.kind.clone())
+            .map(|warning| warning.kind.as_str())
             .collect();
         let has_warning = kinds.contains(&"no-read-dependencies");
         assert_eq!(has_warning, warns, "{transactions}");

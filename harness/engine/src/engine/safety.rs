@@ -107,13 +107,13 @@ impl Engine {
         while checks.next_in_load <= elapsed {
             checks.next_in_load *= CHECK_GROWTH;
         }
-        self.should_stop_early(now)
+        self.should_stop_early()
     }
 
     /// Checks the history of a run that stops early. Returns `true` if it has violated safety.
     ///
     /// The history may have pending operations, because every checker treats them as indeterminate.
-    pub(super) fn should_stop_early(&mut self, now: Time) -> bool {
+    pub(super) fn should_stop_early(&mut self) -> bool {
         let checks = &mut self.safety_checks;
         let history = self.operations.history();
         if !checks.stops_early || history.operations.len() > checks.max_operations {

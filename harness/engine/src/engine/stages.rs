@@ -320,7 +320,7 @@ impl Engine {
     /// Ends the main phase and heals its faults. The run continues with the majority phase if it
     /// has one, and otherwise waits for the operations in flight.
     fn end_main_phase(&mut self, now: Time) {
-        if self.stages.has_majority_phase && self.should_stop_early(now) {
+        if self.stages.has_majority_phase && self.should_stop_early() {
             self.finish(now, EndReason::SafetyViolated);
             return;
         }
@@ -444,7 +444,7 @@ impl Engine {
             return;
         }
 
-        if self.should_stop_early(now) {
+        if self.should_stop_early() {
             self.stages.has_skipped_progress = true;
             self.complete(now);
             return;

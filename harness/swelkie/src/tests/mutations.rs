@@ -446,7 +446,7 @@ fn findings(result: &CheckResult) -> [Vec<&str>; 3] {
     let verdict = &result.verdict;
     let anomalies = verdict.anomalies.iter().map(|each| each.kind.as_str());
     let violations = result.violations.iter().map(|each| each.kind.as_str());
-    let warnings = verdict.warnings.iter().map(|each| each.kind);
+    let warnings = verdict.warnings.iter().map(|each| each.kind.as_str());
     [
         anomalies.collect(),
         violations.collect(),

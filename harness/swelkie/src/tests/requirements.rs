@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run};
 use swelkie_checkers::transactions::Model;
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::{CaveatKind, Metric, Validity};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::Engine;
 use swelkie_nodes::{Context, Node, Timer};
@@ -241,13 +241,14 @@ fn replication_is_required_only_on_request_and_by_the_end_of_recovery() {
             ..Replica::default()
         };
         let verdict = run(&spec, make_node).verdict;
-        let warnings: Vec<&str> = verdict.warnings.iter().map(|each| each.kind).collect();
+        let warnings: Vec<CaveatKind> =
+            verdict.warnings.into_iter().map(|each| each.kind).collect();
         let has_waited = verdict.metrics.count_of("recovery.rounds") > 1;
         (verdict.validity, warnings, has_waited)
     };
 
     let required = ["txn.replicated == 1"];
-    let warning = vec!["no-replication"];
+    let warning = vec![CaveatKind::NoReplication];
     assert_eq!(
         run_replicas(&[], None),
         (Validity::Valid, warning.clone(), false)

@@ -83,7 +83,7 @@ impl Tracer {
         }
 
         self.call_count += 1;
-        let closes_cycle = self.closes_cycle(&call);
+        let closes_cycle = self.is_cyclic(&call);
         if let Some(pause) = self.pause_of_loop(&call, closes_cycle) {
             self.suspend(id, Resume::Event(StopReason::SyscallEntry), pause);
             return Flow::Descheduled;

@@ -106,7 +106,7 @@ impl Tracer {
     }
 
     /// Counts `call`. Returns `true` if it is part of a loop that changes nothing in its process.
-    pub(super) fn closes_cycle(&mut self, call: &Call) -> bool {
+    pub(super) fn is_cyclic(&mut self, call: &Call) -> bool {
         let host = &mut self.nodes[call.node];
         // Start over if the node is only polling, because such calls already have a growing cost.
         let is_polling = host.poll_streak > MAX_CYCLE_LEN;
