@@ -119,3 +119,12 @@ fn ineffective_partition_warns_about_service_only_nodes() {
     });
     insta::assert_snapshot!(warning_text(&run.report()));
 }
+
+#[test]
+fn error_that_is_the_correct_answer_counts_as_available() {
+    let report = Run::sim("lin-kv", "lin-kv-proxy")
+        .with(|options| options.availability = Some(vec![swelkie::Availability::Total]))
+        .report();
+    assert!(report.metrics.count_of("ops.fail") > 0);
+    assert_eq!(report.validity, Validity::Valid);
+}

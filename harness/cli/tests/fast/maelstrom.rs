@@ -154,7 +154,11 @@ fn history_has_jepsen_events() {
 #[test]
 fn only_last_reads_are_final() {
     let flags = "-w broadcast --builtin flood --sim --time-limit 2 --node-count 3";
-    let history = read(&maelstrom(flags, 0), "history.edn");
+    let read_once = read(&maelstrom(flags, 0), "history.edn");
+    assert_eq!(read_once.matches(":recovery true").count(), 6);
+
+    let flags = format!("{flags} --agreement 2");
+    let history = read(&maelstrom(&flags, 0), "history.edn");
     let is_final = |line: &&str| line.contains(":final? true");
     assert!(history.matches(":recovery true").count() > 6);
     assert_eq!(history.lines().filter(is_final).count(), 6);

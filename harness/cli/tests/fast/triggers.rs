@@ -286,6 +286,22 @@ fn unfired_faults_make_a_run_unknown() {
 }
 
 #[test]
+fn fault_at_or_after_the_time_limit_never_fires() {
+    for (keys, validity) in [
+        ("at = '2s'", Validity::Unknown),
+        ("at = '1h', every = '1s'", Validity::Unknown),
+        ("at = '2s', optional = true", Validity::Valid),
+        ("at = '1s', every = '1s'", Validity::Valid),
+    ] {
+        let schedule =
+            format!("fault = [{{ kind = 'pause', targets = 'n0', for = '1ms', {keys} }}]");
+        let run = simulate("broadcast", "flood", &schedule)
+            .with(|options| options.time_limit = Some(Duration::from_secs(2)));
+        assert_validity(&run.report(), validity);
+    }
+}
+
+#[test]
 fn unfired_faults_do_not_affect_an_invalid_run() {
     let schedule = format!("{NEVER_FIRES}\n[[fault]]\nkind = 'partition'\ntargets = 'n0'");
     let report = simulate("broadcast", "flood", &schedule).report();

@@ -3,7 +3,7 @@
 
 With the argument `agree`, it asserts during its shutdown that all nodes have the same set.
 With `versioned`, it asserts that only of sets with the same size.
-With `late-read`, it fails an assertion after each read once it has run for 10 s.
+With `late-read`, it fails an assertion after each read once it has run for 5 s.
 With `hang`, it never answers `init` after a restart.
 """
 import json
@@ -55,7 +55,7 @@ for message in map(json.loads, sys.stdin):
             reply(message)
         else:
             reply(message, value=sorted(elements))
-            if "late-read" in sys.argv and time.monotonic() > started + 10:
+            if "late-read" in sys.argv and time.monotonic() > started + 5:
                 assertion = {"assert": "always", "name": "early", "ok": False}
                 print(json.dumps(assertion), file=sys.stderr, flush=True)
 

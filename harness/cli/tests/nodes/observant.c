@@ -143,7 +143,7 @@ int main(int count, char **arguments) {
     if MODE("slow-exit") for (int part = 1; part <= 100; part++) compute(1000000), note("saved", part);
     if MODE("no-exit") compute_forever(0);
     if MODE("save-in-thread") pthread_create(&(pthread_t){0}, 0, save, 0);
-    if MODE("assert") fputs("{\"assert\":\"reachable\",\"name\":\"eof\"}\n", stderr);
+    if MODE("assert") fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
     if (MODE("reread") || MODE("save-in-thread") || MODE("assert")) for (;;) read_input(0, line, 1);
     if MODE("complain") for (;;) fputs("closed\n", stderr);
     if MODE("spin") while (!released) {}

@@ -369,12 +369,12 @@ fn network_table_resolves_to_permanent_faults() {
 #[test]
 fn fault_after_time_limit_warns() {
     let plan = plan("[[fault]]\nkind = \"kill\"\nat = \"2m\"\ntargets = \"one\"\n");
-    assert_eq!(plan.schedule.faults, []);
+    assert_eq!(plan.schedule.faults.len(), 1);
     assert_eq!(
         warnings(&plan),
         [
             "faults.toml:3:6: `kill-1` would start after operations have ended; \
-             the time limit is 1m; this fault is skipped"
+             the time limit is 1m; start the fault earlier, or raise --time-limit"
         ]
     );
 }

@@ -344,7 +344,7 @@ fn assert_same_effects(
             .find(|other| other.name == fault.name);
         for src in fewer.names() {
             for dest in fewer.names() {
-                let before = affects(fault, src, dest, cluster);
+                let before = fault.at < cluster.time_limit && affects(fault, src, dest, cluster);
                 let after = remaining.is_some_and(|fault| affects(fault, src, dest, fewer));
                 assert_eq!(before, after, "{}: {src} and {dest}", fault.summary);
             }

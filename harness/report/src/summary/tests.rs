@@ -279,6 +279,7 @@ seed          7  (5 nodes, took 20.7 s)
     let text = brief(&report);
     let expected = "
 operations    104 ok, 3 fail (timeout 2, node-down 1)
+network       13.6 messages between nodes per operation
 faults        1 kill, 1 partition (1 without effect)
 seed          7  (5 nodes, took 20.7 s)
 reproduce     swelkie test -w broadcast --bin ./node --seed 7

@@ -308,3 +308,47 @@ fn only_a_read_with_a_result_is_called_wrong() {
         assert_eq!(has_warning, expected);
     }
 }
+
+#[test]
+fn catching_up_only_through_reads_is_a_defect() {
+    let report = simulate::<OnRequest>(options(
+        "faults = { fault = [{ kind = 'partition', targets = 'n0', at = '0s' }] }",
+    ));
+    assert_eq!(report.validity, Validity::Valid);
+    let mut kinds = report.warnings.iter().map(|warning| warning.kind);
+    assert!(kinds.any(|kind| kind == WarningKind::NeededReads && kind.is_defect(None)));
+}
+
+/// A node that, as n1, rejects a `COUNT` of writes before it accepts any.
+#[derive(Default)]
+struct Reluctant<const COUNT: u32> {
+    replica: Replica,
+    rejected: u32,
+}
+
+impl<const COUNT: u32> Node for Reluctant<COUNT> {
+    fn init(&mut self, _: &[NodeId], _: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let is_write = message.body.header().unwrap().kind == "add";
+        if is_write && cx.id().as_str() == "n1" && self.rejected < COUNT {
+            self.rejected += 1;
+            cx.error(message, ErrorCode::TemporarilyUnavailable, "conflict");
+        } else if self.replica.handle(message, cx) {
+            self.replica.gossip(cx);
+        }
+    }
+}
+
+#[test]
+fn silence_does_not_use_up_the_time_in_which_a_node_may_reject_writes() {
+    let spec = options("recovery-fixed = true\nassert = ['nodes.never-answering == 0']");
+    assert_eq!(
+        simulate::<Reluctant<30>>(spec.clone()).validity,
+        Validity::Valid
+    );
+    assert_eq!(
+        simulate::<Reluctant<1_000>>(spec).validity,
+        Validity::Invalid
+    );
+}

@@ -156,7 +156,7 @@ fn recovery_requires_lasting_agreement() {
         run_flapping(20, 20),
         (Validity::Valid, Some(Duration::ZERO))
     );
-    assert_eq!(run_flapping(9, 20), (Validity::Invalid, None));
+    assert_eq!(run_flapping(9, 30), (Validity::Invalid, None));
     let (validity, recovered) = run_flapping(1, 2);
     assert_eq!(validity, Validity::Valid);
     let recovered = recovered.expect("the node should recover");

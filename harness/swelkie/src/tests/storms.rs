@@ -314,3 +314,72 @@ fn queued_storm_loses_the_last_values() {
         assert_eq!(checked.warnings, [], "{delay} ms");
     }
 }
+
+/// A node that takes 50 ms to store each value, and then forwards it to its neighbors without
+/// deduplication. Requests wait in the same queue as the values.
+#[derive(Default)]
+struct SlowStore {
+    neighbors: Vec<NodeId>,
+    known: BTreeSet<i64>,
+    queue: VecDeque<Message>,
+}
+
+impl SlowStore {
+    const DELAY: Duration = Duration::from_millis(50);
+}
+
+impl Node for SlowStore {
+    fn init(&mut self, _: &[NodeId], _: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        if self.queue.is_empty() {
+            cx.set_timer(Self::DELAY);
+        }
+        self.queue.push_back(message.clone());
+    }
+
+    fn timeout(&mut self, _: Timer, cx: &mut Context) {
+        let message = self.queue.pop_front().unwrap();
+        if !self.queue.is_empty() {
+            cx.set_timer(Self::DELAY);
+        }
+
+        let body: Value = message.body.parse().unwrap();
+        if let Some(neighbors) = body["topology"].get(cx.id().as_str()) {
+            self.neighbors = serde_json::from_value(neighbors.clone()).unwrap();
+        }
+        if let Some(value) = body["message"].as_i64() {
+            self.known.insert(value);
+            for id in &self.neighbors {
+                cx.send(id, &json!({"type": "tell", "message": value}));
+            }
+        }
+        match body["type"].as_str().unwrap() {
+            "tell" => {}
+            "read" => cx.reply(
+                &message,
+                &json!({"type": "read_ok", "messages": self.known}),
+            ),
+            kind => cx.reply(&message, &json!({"type": format!("{kind}_ok")})),
+        }
+    }
+}
+
+#[test]
+fn storm_is_found_although_a_leaf_of_the_grid_still_answers() {
+    for (seed, fixed) in itertools::iproduct!(1..=test_size(2, 20), [false, true]) {
+        let outcome = run(
+            || Box::new(SlowStore::default()),
+            Latency::ZERO,
+            |options| {
+                options.time_limit = Some(Duration::from_secs(5));
+                options.recovery_fixed = Some(fixed);
+                options.seed = Some(Seed(seed));
+            },
+        );
+        assert!(
+            matches!(outcome.end_reason, EndReason::Storm(_)),
+            "{seed}, {fixed}"
+        );
+    }
+}

@@ -296,6 +296,7 @@ fn active_faults_end_at_time_limit() {
         kind = "kill"
         at = "30s"
         targets = "n4"
+        optional = true
     "#;
     let (report, files) = execute(&simulated("flood-retry").schedule(schedule));
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));

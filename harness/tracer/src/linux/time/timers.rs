@@ -252,7 +252,7 @@ mod tests {
             });
         }
 
-        clock.catch_up(75, true);
+        clock.advance(75);
         let expired: Vec<_> = timers
             .take_expired(&clock)
             .iter()
