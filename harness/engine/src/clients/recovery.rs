@@ -12,7 +12,8 @@
 //!            ├ quick ┼──────── recovery time ───────┼ evidence
 //! ```
 //!
-//! A *fixed* recovery leaves out the first step, and reads once in the third, as Maelstrom does.
+//! A *fixed* recovery leaves out the first step. Like Maelstrom, it takes the results of its reads
+//! as they are, so it does not ask the first two of the questions below.
 //!
 //! The reads of the last round are the final reads. Earlier rounds stay in the history as
 //! [`Phase::Recovery`], and do not count in the statistics.
@@ -22,8 +23,8 @@
 //! one of these questions open:
 //!
 //! - Is a replica behind, or were its reads only stale? See [`Workload::needs_more_reads`].
-//! - Is a node that timed out in a [storm](crate::storm)?
 //! - Did our requests block each other, as two Paxos proposers can? See [`RetrySpacing`].
+//! - Is a node that timed out in a [storm](crate::storm)?
 //! - What does the cluster return now that a node has been restarted or written off?
 //!
 //! # Workloads without final reads
@@ -521,7 +522,7 @@ impl RecoveryPhase {
             !is_storm && overwhelmed.iter().any(|&node| detector.is_suspect(node))
         });
         let may_be_stale = is_behind && workload.needs_more_reads(operations.history());
-        if (may_be_storm || may_be_stale) && !self.is_fixed {
+        if may_be_storm || (may_be_stale && !self.is_fixed) {
             return self.timetable.after_inconclusive_round(now);
         }
         None

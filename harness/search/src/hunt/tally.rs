@@ -149,11 +149,51 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use swelkie_checkers::Anomaly;
+    use swelkie_checkers::node_assertions::{Kind, NodeAssertion};
     use swelkie_store::report::{Report, RunInfo};
 
     use super::*;
     use crate::profile::Profile;
     use crate::swarm::Swarm;
+
+    #[test]
+    fn undecided_run_is_remembered_if_an_assertion_failed_in_it() {
+        let swarm = Swarm {
+            given: &RunSpec::builder("echo").sim(true).build(),
+            profile: &Profile::default(),
+            disabled: &[],
+        };
+        let draw = swarm.draw(Stage::FaultFree, 0);
+        for (kind, is_remembered) in [(Kind::Agree, true), (Kind::Sometimes, false)] {
+            let mut report = Report::in_progress(RunSpec::default(), RunInfo::default());
+            report.assertions.push(NodeAssertion {
+                name: "name".to_owned(),
+                kind,
+                passed: 0,
+                failed: 1,
+                evidence: Vec::new(),
+            });
+            let run = JudgedRun {
+                report,
+                failures: Vec::new(),
+                unconfirmed: BTreeMap::new(),
+                needs_confirmation: false,
+                lacks_control: false,
+                evidence: Vec::new(),
+                events: 0,
+            };
+
+            let mut tally = Tally::default();
+            tally.add(
+                RunId { stage: 0, seed: 0 },
+                Stage::FaultFree,
+                &draw,
+                &run,
+                Duration::ZERO,
+            );
+            assert_eq!(tally.undecided_assertion.is_some(), is_remembered);
+        }
+    }
 
     #[test]
     fn refuted_failures_get_a_third_of_the_events_and_starve_no_loss() {
