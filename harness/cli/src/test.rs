@@ -53,7 +53,8 @@ fn run_and_report(
     // Scripts compare `msgs-per-op` with a limit, so count messages for as long as Maelstrom does.
     // In the other workloads, Maelstrom has no final reads, or repeats them.
     let reads_once = spec.workload_properties().final_state == Some(FinalState::PerNode);
-    if harness.maelstrom_files && reads_once && spec.agreement.is_none() {
+    let needs_repeated_reads = spec.agreement.is_some() || spec.recovery().limits.is_some();
+    if harness.maelstrom_files && reads_once && !needs_repeated_reads {
         spec.recovery_fixed.get_or_insert(true);
     }
 

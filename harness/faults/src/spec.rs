@@ -75,7 +75,7 @@ impl ScheduleSpec {
         })
     }
 
-    /// Returns the highest `at` of the `[[fault]]` tables, or zero if there are none.
+    /// Returns the highest `at` of the faults that are not optional, or zero if there are none.
     #[must_use]
     #[doc(hidden)]
     pub fn last_start(&self) -> std::time::Duration {
@@ -83,6 +83,7 @@ impl ScheduleSpec {
             .entries()
             .faults
             .iter()
+            .filter(|entry| !entry.optional)
             .map(|entry| *entry.at.get_ref());
         starts.max().unwrap_or_default()
     }

@@ -32,6 +32,10 @@ def unique_ids():
     async def generate(request):
         if mistake == "omits-the-node":
             return {"id": next(counter)}
+        if mistake == "only-microseconds":
+            return {"id": time.time_ns() // 1_000}
+        if mistake == "only-nanoseconds":
+            return {"id": str(time.time_ns())}
         if mistake == "counts-milliseconds":
             return {"id": f"{node.id}-{time.time_ns() // 1_000_000}"}
         if mistake == "reads-then-writes":

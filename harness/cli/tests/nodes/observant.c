@@ -40,6 +40,7 @@ static void *compute_forever(void *unused) {
 static void *save(void *unused) {
     usleep(20000);
     for (int part = 1; part <= 5000; part++) dprintf(STDERR_FILENO, "saved %d\n", part);
+    if MODE("save-and-wait") pause();
     _exit(0);
 }
 
@@ -142,6 +143,7 @@ int main(int count, char **arguments) {
 
     if MODE("slow-exit") for (int part = 1; part <= 100; part++) compute(1000000), note("saved", part);
     if MODE("no-exit") compute_forever(0);
+    if MODE("save-and-wait") save(0);
     if MODE("save-in-thread") pthread_create(&(pthread_t){0}, 0, save, 0);
     if MODE("assert") fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
     if (MODE("reread") || MODE("save-in-thread") || MODE("assert")) for (;;) read_input(0, line, 1);

@@ -136,18 +136,22 @@ fn count_eofs(logs: &[String]) -> usize {
 fn loop_after_eof_is_cut_short_and_leaves_the_run_exact() {
     let build = build_node();
     let directory = build.path();
-    let exiting = simulate(&mut program(), directory, "--node-count 8 exit");
+    let exiting = simulate(&mut program(), directory, "--node-count 5 exit");
 
     for mode in ["reread", "complain", "spin"] {
-        let arguments = format!("--node-count 8 {mode}");
+        let arguments = format!("--node-count 5 {mode}");
         let normal = simulate(&mut program(), directory, &arguments);
         assert_eq!(normal.warnings, exiting.warnings, "{mode}");
         assert!(normal.log.lines().count() < 1_000, "{mode}");
-        assert_eq!(count_eofs(&logs(directory, 8)), 5, "{mode}");
+        assert_eq!(count_eofs(&logs(directory, 5)), 5, "{mode}");
 
         let fast = simulate(program().env(FAST_TICKS, "1"), directory, &arguments);
         assert!(normal == fast, "{mode}");
     }
+
+    let warnings = simulate(&mut program(), directory, "--node-count 8 reread").warnings;
+    assert!(warnings.contains("n0 kept working"), "{warnings}");
+    assert_eq!(count_eofs(&logs(directory, 8)), 5);
 }
 
 #[test]
@@ -156,9 +160,11 @@ fn loop_after_eof_costs_no_real_work_and_no_assertion() {
     let build = build_node();
     let directory = build.path();
 
-    simulate(&mut program(), directory, "--node-count 2 save-in-thread");
-    for log in logs(directory, 2) {
-        assert!(log.contains("saved 5000"));
+    for mode in ["save-in-thread", "save-and-wait"] {
+        simulate(&mut program(), directory, &format!("--node-count 2 {mode}"));
+        for log in logs(directory, 2) {
+            assert!(log.contains("saved 5000"), "{mode}");
+        }
     }
 
     simulate(&mut program(), directory, "--node-count 8 assert");

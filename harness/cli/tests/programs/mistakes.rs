@@ -106,6 +106,10 @@ fn echo_and_unique_ids() {
         ("reads-then-writes", "duplicate-id"),
     ];
     assert_caught("2 unique", "0.1", &mistakes);
+
+    // Nodes that are woken together share a microsecond, but not a nanosecond.
+    assert!(simulate("2 burst", &[], "only-microseconds").contains("duplicate-id"));
+    assert!(simulate("2 burst", &[], "only-nanoseconds").starts_with("Passed"));
 }
 
 #[test]

@@ -164,11 +164,13 @@ fn live_profile_measures_the_recovery_time() {
 #[test]
 #[ignore = "slow"]
 fn quick_failover_is_noticed() {
+    // The election timeout is between 75 and 150 ms.
+    let flags = format!(
+        "-w lin-kv --bin {} read-index 0.5",
+        example("buggy_raft").display()
+    );
     for seed in 0..3 {
-        let profile = Profile::measure_with_seed(
-            "-w lin-kv --builtin raft:election=80ms,heartbeat=20ms",
-            seed,
-        );
+        let profile = Profile::measure_with_seed(&flags, seed);
         assert_eq!(profile.field("has_failover"), "true", "{seed}");
     }
 }

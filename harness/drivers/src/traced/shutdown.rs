@@ -15,9 +15,8 @@ use crate::programs::Error;
 /// The number of system calls after which a node gets no more time to exit or to print its stacks.
 /// Unlike a limit in real time, this ends the node at the same point in every run.
 const MAX_CALLS: u64 = 100_000;
-/// The number of system calls that all nodes together may waste in loops instead of exiting. They
-/// take about a tenth of a second. The remaining nodes probably have the same loop, and are then
-/// killed at once.
+/// Once nodes have wasted this many system calls in loops instead of exiting, the remaining nodes are
+/// killed at once, because they probably have the same loop.
 const MAX_WASTED_CALLS: u64 = 3_500;
 /// The least that a busy node counts toward that limit, because a loop without system calls takes
 /// time too. This leaves room for the five nodes of a default test.
@@ -87,26 +86,33 @@ impl Driver<'_> {
 
     /// Gives each node the chance to exit, and then kills it. Leaves the time unchanged.
     ///
-    /// Returns the first process that ended as a [runaway](Ending::Runaway).
+    /// If any process did not get all of its time, returns the first one that kept working.
     fn stop_nodes(&mut self) -> Option<ProcessId> {
         self.engine.begin_shutdown();
 
         let end = self.now;
         let mut wasted_calls = 0;
-        let mut runaway = None;
+        let mut first_busy = None;
+        let mut is_cut_short = false;
         for process_id in ProcessId::all(self.nodes.len()) {
             let Some(mut process) = self.nodes[process_id].process.take() else {
                 continue;
             };
 
-            // Always wait for nodes that make assertions, because one at EOF may decide the verdict.
-            // Never wait for a real server, which does not exit when its stdin closes.
-            let has_patience = runaway.is_none() && wasted_calls < MAX_WASTED_CALLS;
-            if (has_patience || self.engine.has_node_assertions()) && !self.is_server(process_id) {
-                match self.let_exit(&mut process) {
-                    Ending::Quiet => {}
-                    Ending::Busy { calls } => wasted_calls += calls.max(MIN_WASTED_CALLS),
-                    Ending::Runaway => runaway = runaway.or(Some(process_id)),
+            // Do not wait for a real server, which does not exit when its stdin closes.
+            if !self.is_server(process_id) {
+                // Keep waiting for nodes that make assertions, because one at EOF may fail the run.
+                is_cut_short |=
+                    wasted_calls >= MAX_WASTED_CALLS && !self.engine.has_node_assertions();
+                if !is_cut_short {
+                    match self.let_exit(&mut process) {
+                        Ending::Quiet => {}
+                        Ending::Busy { calls } => wasted_calls += calls.max(MIN_WASTED_CALLS),
+                        Ending::Runaway => is_cut_short = true,
+                    }
+                }
+                if is_cut_short || wasted_calls > 0 {
+                    first_busy.get_or_insert(process_id);
                 }
             }
             self.tracer.kill(process.tracer_index);
@@ -116,7 +122,7 @@ impl Driver<'_> {
             // The nodes no longer interact, so each one gets the same grace period in turn.
             self.now = end;
         }
-        runaway
+        if is_cut_short { first_busy } else { None }
     }
 
     /// Closes a process's stdin, and runs it until it exits or its time is up. Advances the time.
@@ -139,7 +145,7 @@ impl Driver<'_> {
             }
             match self.tracer.next_wakeup(index).map(Time) {
                 Some(wakeup) if wakeup <= deadline => self.now = self.now.max(wakeup),
-                _ if self.tracer.is_busy(index) || calls >= MAX_WASTED_CALLS => {
+                _ if self.tracer.is_busy(index) => {
                     return Ending::Busy { calls };
                 }
                 _ => return Ending::Quiet,
@@ -199,8 +205,9 @@ impl Driver<'_> {
         if let Some(process_id) = runaway {
             let name = &self.nodes[process_id].files.name;
             let text = format!(
-                "{name} kept working after the test had ended, so Swelkie killed it. The nodes' \
-                 last lines may be missing from their logs. Let your node exit when its stdin closes"
+                "{name} kept working after the test had ended, so Swelkie stopped waiting for the \
+                 nodes to exit. Their logs may lack the last lines. Let your node exit when its \
+                 stdin closes"
             );
             warnings.push(Warning::new(WarningKind::SlowExit, text));
         }

@@ -363,10 +363,11 @@ impl Answers<'_> {
             || (has_late_reply && self.recent(probe, node).working_at > since)
     }
 
-    /// Returns `true` if `node` has replied to some request after the client's timeout.
-    pub(super) fn has_replied_late(&self, node: usize) -> bool {
+    /// Returns `true` if `node` has replied to some request after the client's timeout, and did so
+    /// after the time `since`.
+    pub(super) fn has_replied_late(&self, node: usize, since: Time) -> bool {
         self.timeouts.requests.iter().any(|(&op, request)| {
-            request.late_reply.is_some() && self.history.operations[op].node == node
+            request.late_reply > Some(since) && self.history.operations[op].node == node
         })
     }
 

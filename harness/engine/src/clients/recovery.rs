@@ -12,6 +12,9 @@
 //!            ├ quick ┼──────── recovery time ───────┼ evidence
 //! ```
 //!
+//! A limit such as `time.recovery < 5s` can prolong the first step, up to the recovery time. Delayed
+//! messages and clock faults can [extend](deadline) the recovery time itself.
+//!
 //! A *fixed* recovery leaves out the first step. Like Maelstrom, it takes the results of its reads
 //! as they are, so it does not ask the first two of the questions below.
 //!
@@ -317,14 +320,16 @@ impl RecoveryPhase {
 
     /// Returns the nodes whose requests of this round may have timed out behind a backlog.
     ///
-    /// If other nodes have answered, a node counts only if it has ever replied late. Otherwise it
+    /// If other nodes have answered, a node counts only if it has been replying late. Otherwise it
     /// may have dropped the request, and be reading its gossip as fast as that arrives.
     fn overwhelmed_nodes(&self, operations: &Operations) -> BTreeSet<usize> {
         let history = operations.history();
         let mut nodes = self.timed_out_nodes(operations);
         let mut reads = self.round.operations.iter();
         if reads.any(|&op| history.operations[op].outcome == Outcome::Ok) {
-            nodes.retain(|&node| operations.answers().has_replied_late(node));
+            // Leave out the replies that a fault has held back until the start of the phase.
+            let since = self.timetable.start() + Duration::from_secs(1);
+            nodes.retain(|&node| operations.answers().has_replied_late(node, since));
         }
         nodes
     }
@@ -398,7 +403,7 @@ impl RecoveryPhase {
         let may_have_collided = !timed_out.is_empty() && !was_alone && !is_storm;
         self.silent.extend(timed_out);
 
-        // A fixed recovery reads only once, so it cannot try again.
+        // In a fixed recovery, a final read that was blocked gets no second chance.
         let may_repeat = !(self.is_fixed && has_final_reads(operations.workload()));
         let gives_up = self.next_reads.is_none() && self.recovered.is_none();
         let can_try_alone =

@@ -71,6 +71,10 @@ impl Timetable {
         }
     }
 
+    pub(super) fn start(&self) -> Time {
+        self.period.start
+    }
+
     /// Returns the time at which the phase has lasted for the recovery time.
     pub(super) fn deadline(&self) -> Time {
         self.period.end
@@ -118,7 +122,8 @@ impl Timetable {
         }
 
         // Postpone the pause if a limit could expire before the next results. A node that meets the
-        // limit would otherwise appear to miss it.
+        // limit would otherwise appear to miss it. Do so only during the recovery time, so that a
+        // generous limit does not put off the silence that an idle node needs.
         let next_results = now + pause + now.since(round.start);
         if next_results >= self.limits.start && now < self.limits.end.min(self.deadline()) {
             return Some(soon);

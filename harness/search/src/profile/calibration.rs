@@ -25,7 +25,7 @@ use super::delays::Delays;
 use super::journal::Traffic;
 use super::logs::Logs;
 use super::outage::{
-    Attempt, AttemptResult, Outage, count_disturbed, local_operations, rejects_requests,
+    Attempt, AttemptResult, Outage, is_significant, local_operations, rejects_requests,
 };
 use super::{Cost, MIN_TIMER_INTERVALS, Profile, median};
 use crate::runner::{Rules, Runner};
@@ -48,14 +48,12 @@ const MAX_PAUSED_NODES: usize = 5;
 /// The number of operations that clients invoke during one pause. More operations measure the
 /// failover time more precisely.
 const OPERATIONS_PER_PAUSE: f64 = 75.0;
-/// An outage counts as a failover only if it disturbs at least this many operations. Fewer may be a
-/// coincidence.
-const MIN_FAILOVER_OPERATIONS: usize = 4;
+/// In a cluster that often rejects requests, an outage counts as a failover only if it spans at
+/// least this many operations.
+const MIN_FAILOVER_OPERATIONS: usize = 2;
 /// The length of a brief pause, as a share of a usual one. A failover that takes longer spans more
 /// than twelve operations of the usual pause, which is enough to notice it there.
 const BRIEF_PAUSE_SHARE: f64 = 12.0 / OPERATIONS_PER_PAUSE;
-/// The number of operations during a brief pause. With the usual timers, that is 300 per second.
-const OPERATIONS_PER_BRIEF_PAUSE: f64 = 150.0;
 /// The number of clients per node. It is high enough that some clients stay free while others wait
 /// for a timeout.
 const CLIENTS_PER_NODE: usize = 16;
@@ -324,20 +322,17 @@ impl<'a> Calibration<'a> {
     }
 
     /// Looks for a failover that is so quick that few operations of the usual pauses fall into it.
-    /// Pauses each node for `length` under a much higher rate, and returns the outages.
+    /// Pauses each node for only `length`, but with as many operations, and returns the outages.
     ///
-    /// This is skipped if the workload does not order its operations, and so needs no leader.
+    /// This is skipped for nodes that need no leader, because they never talk to each other or do
+    /// not order their operations.
     fn run_brief_pauses(
         &mut self,
         baseline: &Baseline,
         length: Duration,
     ) -> Result<Vec<Duration>, RunError> {
-        if !self
-            .fault_free
-            .workload_properties()
-            .search
-            .orders_operations
-        {
+        let hints = self.fault_free.workload_properties().search;
+        if !hints.orders_operations || !baseline.traffic.has_peer_traffic {
             return Ok(Vec::new());
         }
 
@@ -346,10 +341,9 @@ impl<'a> Calibration<'a> {
         let pauses = plan_pauses(nodes, baseline.startup_time, length);
 
         let mut spec = self.pausing_spec(&pauses);
-        spec.rate = Some(self.rate(OPERATIONS_PER_BRIEF_PAUSE, length));
         // Add clients, because an outage holds up more of them at this rate.
         if self.given.concurrency.is_none() && self.given.client.is_none() {
-            spec.concurrency = Some(Concurrency::PerNode(8 * CLIENTS_PER_NODE));
+            spec.concurrency = Some(Concurrency::PerNode(4 * CLIENTS_PER_NODE));
         }
         let records = self.run(&spec)?;
 
@@ -570,16 +564,23 @@ impl Records {
         } else {
             Outage::find(&attempts, patience)
         };
-        match outage {
-            Outage::Ended { operations }
-                if count_disturbed(&attempts[..operations], patience)
-                    >= MIN_FAILOVER_OPERATIONS =>
-            {
-                Some(attempts[operations].invoked - start)
-            }
-            Outage::None | Outage::Ended { .. } => Some(Duration::ZERO),
-            Outage::Lasting => None,
-        }
+        let operations = match outage {
+            Outage::None => return Some(Duration::ZERO),
+            Outage::Lasting => return None,
+            Outage::Ended { operations } => operations,
+        };
+
+        let is_failover = if baseline.rejects_requests {
+            operations >= MIN_FAILOVER_OPERATIONS
+        } else {
+            is_significant(&attempts, operations, patience)
+        };
+        let end_of_outage = if is_failover {
+            attempts[operations].invoked
+        } else {
+            start
+        };
+        Some(end_of_outage - start)
     }
 }
 

@@ -72,7 +72,7 @@ pub(super) struct Profile {
     pub longest_period: Duration,
     /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
     pub scheduled_latency: Duration,
-    /// The latest start of a fault in the user's schedule, or zero.
+    /// The latest start of a required fault in the user's schedule, or zero.
     pub last_scheduled_fault: Duration,
     /// `true` if the user's schedule overrides `--latency`.
     pub overrides_latency: bool,

@@ -190,14 +190,26 @@ pub(super) fn local_operations(attempts: &[Attempt]) -> BTreeSet<String> {
     }
 }
 
-/// Returns the number of `attempts` that failed, or took longer than `patience`.
-pub(super) fn count_disturbed(attempts: &[Attempt], patience: Duration) -> usize {
+/// Returns `true` if chance does not explain an outage during the first `operations` of `attempts`.
+///
+/// The later attempts show how often an operation is disturbed anyway. Two failures followed by fifty
+/// successes are significant, but a few scattered failures among other scattered failures are not.
+pub(super) fn is_significant(attempts: &[Attempt], operations: usize, patience: Duration) -> bool {
+    const MAX_CHANCE: f64 = 0.002;
+
     let results = attempts
         .iter()
-        .map(|attempt| attempt.result_within(patience));
-    results
-        .filter(|result| *result == AttemptResult::Disturbed)
-        .count()
+        .map(|attempt| attempt.result_within(patience))
+        .collect_vec();
+    let (during, after) = results.split_at(operations);
+    // Laplace's rule of succession keeps this estimate above zero.
+    let usual = (count(after, AttemptResult::Disturbed) + 1) as f64 / (after.len() + 2) as f64;
+
+    // The chance of at least k disturbances in n operations is at most C(n, k) · usual^k.
+    let chance: f64 = (0..count(during, AttemptResult::Disturbed))
+        .map(|index| usual * (operations - index) as f64 / (index + 1) as f64)
+        .product();
+    chance < MAX_CHANCE
 }
 
 fn count(results: &[AttemptResult], wanted: AttemptResult) -> usize {

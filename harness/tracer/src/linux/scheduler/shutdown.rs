@@ -19,7 +19,7 @@ use crate::system::stdio::pipes::StandardPipe;
 use crate::system::time::clock::MILLISECOND;
 
 /// The number of reads of EOF that count as a loop. Layers of buffering may cause a few such reads.
-const MAX_EOF_READS: u32 = 16;
+const MAX_EOF_READS: u32 = 32;
 /// The virtual time for which a thread is paused each time that it is found in a loop.
 const PAUSE: u64 = 50 * MILLISECOND;
 

@@ -272,7 +272,10 @@ impl Tracer {
         // the less often it is searched.
         let is_shutting_down = self.nodes[thread.node].shutdown.is_some();
         let interval = thread.longest_spin.div_ceil(INITIAL_SEARCH_LEN);
-        let max_len = if computed >= CPU_TIME_SLICE / 10 {
+        // A thread that has nothing to wait for is more likely to be doing real work.
+        let has_concurrency = self.has_concurrency(thread.node);
+        let full_search_after = CPU_TIME_SLICE / if has_concurrency { 10 } else { 2 };
+        let max_len = if computed >= full_search_after {
             MAX_LOOP_LEN
         } else if is_shutting_down && observation.ticks == SHUTDOWN_SEARCH_TICK {
             SHUTDOWN_SEARCH_LEN
@@ -285,7 +288,7 @@ impl Tracer {
         // Do not search during a system call, which the interrupt could cut short or restart.
         let is_in_call = thread.is_in_watched_call || thread.continuation.is_some();
         // During the test, a loop that nothing can end must be reported, so it is not parked.
-        let may_park = is_shutting_down || self.has_concurrency(thread.node);
+        let may_park = is_shutting_down || has_concurrency;
         let may_spin = may_park && !is_in_call && !thread.is_computing;
 
         if proc::resident_bytes(thread.tid) > MEMORY_LIMIT {
