@@ -150,12 +150,11 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
     Ok(hunt)
 }
 
-/// Returns the cause in a line of progress such as `1.50 s: lost`.
+/// Returns the cause in a line of progress such as `found a failure after 1.50 s: lost`.
 fn cause(line: &str) -> Option<String> {
-    let (_time, cause) = line.trim_end().split_once(": ")?;
-    let is_progress =
-        line.starts_with(|first: char| first.is_ascii_digit()) && !line.contains(" INFO ");
-    is_progress.then(|| cause.to_owned())
+    let rest = line.trim_end().strip_prefix("found a failure after ")?;
+    let (_time, cause) = rest.split_once(": ")?;
+    Some(cause.to_owned())
 }
 
 /// A temporary directory for the store of Swelkie, and for the output of its latest command.

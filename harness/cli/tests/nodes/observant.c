@@ -145,7 +145,8 @@ int main(int count, char **arguments) {
     if MODE("no-exit") compute_forever(0);
     if MODE("save-and-wait") save(0);
     if MODE("save-in-thread") pthread_create(&(pthread_t){0}, 0, save, 0);
-    if MODE("assert") fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
+    if (MODE("assert") || MODE("assert-no-exit")) fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
+    if MODE("assert-no-exit") compute_forever(0);
     if (MODE("reread") || MODE("save-in-thread") || MODE("assert")) for (;;) read_input(0, line, 1);
     if MODE("complain") for (;;) fputs("closed\n", stderr);
     if MODE("spin") while (!released) {}

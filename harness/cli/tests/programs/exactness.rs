@@ -183,6 +183,24 @@ fn shutdown_waits_for_only_one_endless_computation() {
     }
 }
 
+#[test]
+#[ignore = "slow"]
+fn run_is_unknown_if_nodes_with_assertions_never_get_their_eof() {
+    let build = build_node();
+    let line = "test -w echo --sim --time-limit 1 --seed 1 --no-store --bin ./node assert-no-exit";
+    let output = program()
+        .current_dir(&build)
+        .args(line.split(' '))
+        .output()
+        .unwrap();
+    assert!(
+        output
+            .stdout
+            .starts_with(b"UNKNOWN: unchecked-node-assertions"),
+        "{output:?}"
+    );
+}
+
 /// Returns a command that runs the copy of Swelkie in `directory` as an ordinary user. The user has
 /// Linux's default limits on open files, and `free_mebibytes` left of the quota for pipes.
 #[cfg(target_os = "linux")]

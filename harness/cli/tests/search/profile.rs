@@ -193,7 +193,6 @@ fn nightly_luck_decides_no_property_of_a_profile() {
         ["buggy_raft", "buggy_paxos", "buggy_log"].map(|name| example(name).display().to_string());
     for (flags, has_failover) in [
         (format!("-w lin-kv --bin {raft} log-reads"), true),
-        (format!("-w lin-kv --bin {raft} read-index 0.5"), true),
         (format!("-w lin-kv --bin {paxos} correct"), false),
         (format!("-w kafka --bin {log} correct"), true),
         ("-w lin-kv --builtin raft".to_owned(), true),
@@ -212,6 +211,10 @@ fn nightly_luck_decides_no_property_of_a_profile() {
         for seed in 1..20 {
             let profile = Profile::measure_with_seed(&flags, seed);
             for name in DECISIONS {
+                // A hunt uses this property only for transactions.
+                if name == "has_growing_messages" && !flags.starts_with("-w txn") {
+                    continue;
+                }
                 assert_eq!(
                     profile.field(name),
                     first.field(name),

@@ -70,7 +70,7 @@ fn correct_nodes_have_no_findings() {
 fn reproducer_is_a_regression_test() {
     let directory = tempfile::tempdir().unwrap();
     let buggy = "broken-raft-stale-reads";
-    let flags = format!("-w lin-kv --stress-count 8 --nemesis partition --builtin {buggy}");
+    let flags = format!("-w lin-kv --stress-count 16 --nemesis partition --builtin {buggy}");
     let results = hunt(directory.path(), &flags);
     let finding = only_finding(&results);
     assert_eq!(reproduce(directory.path(), finding, buggy), Some(1));

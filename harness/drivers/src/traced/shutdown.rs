@@ -48,7 +48,7 @@ impl Driver<'_> {
 
         let unread_input = self.collect_unread_input();
         let stacks = self.collect_stacks();
-        let runaway = self.stop_nodes();
+        let busy_node = self.stop_nodes();
         self.remove_volatile_files(None);
         self.supervisor
             .shut_down()
@@ -67,7 +67,7 @@ impl Driver<'_> {
                 run_directory: self.layout.run_dir.clone(),
                 left_behind: self.left_behind(),
             },
-            warnings: self.warnings(runaway),
+            warnings: self.warnings(busy_node),
             shared_state,
             panics,
             stacks,
@@ -101,7 +101,7 @@ impl Driver<'_> {
 
             // Do not wait for a real server, which does not exit when its stdin closes.
             if !self.is_server(process_id) {
-                // Keep waiting for nodes that make assertions, because one at EOF may fail the run.
+                // Put up with loops in nodes that make assertions, because one at EOF may fail the run.
                 is_cut_short |=
                     wasted_calls >= MAX_WASTED_CALLS && !self.engine.has_node_assertions();
                 if !is_cut_short {
@@ -110,6 +110,10 @@ impl Driver<'_> {
                         Ending::Busy { calls } => wasted_calls += calls.max(MIN_WASTED_CALLS),
                         Ending::Runaway => is_cut_short = true,
                     }
+                } else if self.engine.has_node_assertions() {
+                    let reason = "was killed before it could make any assertion at EOF, because \
+                                  another node did not exit";
+                    self.report_event(process_id, ProcessInput::AssertionsLost(reason.into()));
                 }
                 if is_cut_short || wasted_calls > 0 {
                     first_busy.get_or_insert(process_id);
@@ -183,11 +187,11 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns the warnings about nondeterminism, about a `runaway` at the shutdown, about a log that
-    /// could not be written, and about a file that a node wrote outside its data directory. Simulated
-    /// power failures do not undo unsynced changes to such a file, so they cannot reveal a missing
-    /// sync.
-    fn warnings(&self, runaway: Option<ProcessId>) -> Vec<Warning> {
+    /// Returns the warnings about nondeterminism, about a `busy_node` that did not exit, about a log
+    /// that could not be written, and about a file that a node wrote outside its data directory.
+    /// Simulated power failures do not undo unsynced changes to such a file, so they cannot reveal a
+    /// missing sync.
+    fn warnings(&self, busy_node: Option<ProcessId>) -> Vec<Warning> {
         let mut warnings = Vec::new();
         let sources = self.tracer.nondeterminism();
         let was_halted = sources.contains_key(&Nondeterminism::Watchdog);
@@ -202,7 +206,7 @@ impl Driver<'_> {
             warnings.push(Warning::new(WarningKind::Nondeterminism, text).about(source));
         }
 
-        if let Some(process_id) = runaway {
+        if let Some(process_id) = busy_node {
             let name = &self.nodes[process_id].files.name;
             let text = format!(
                 "{name} kept working after the test had ended, so Swelkie stopped waiting for the \

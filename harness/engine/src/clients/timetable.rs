@@ -31,8 +31,11 @@ const QUICK_PERIOD: Duration = Duration::from_millis(2500);
 const MIN_PAUSE: Duration = Duration::from_secs(10);
 /// The longest time after the silence for which errors are retried.
 const RETRY_PERIOD: Duration = Duration::from_secs(10);
-/// The longest time after the silence in which further rounds collect evidence.
-const EVIDENCE_PERIOD: Duration = Duration::from_secs(60);
+/// Further rounds collect evidence for up to this many recovery times after the silence, within the
+/// bounds below. The lower bound leaves time for 20 quick rounds.
+const EVIDENCE_FACTOR: u32 = 6;
+const MIN_EVIDENCE_PERIOD: Duration = Duration::from_secs(10);
+const MAX_EVIDENCE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The times of the rounds of one recovery phase.
 pub(super) struct Timetable {
@@ -138,7 +141,8 @@ impl Timetable {
 
     /// Returns the start of another round after the silence, or `None` if it is too late for that.
     pub(super) fn after_inconclusive_round(&mut self, now: Time) -> Option<Time> {
-        let end = self.end_of_silence? + EVIDENCE_PERIOD;
+        let period = self.recovery_time().saturating_mul(EVIDENCE_FACTOR);
+        let end = self.end_of_silence? + period.clamp(MIN_EVIDENCE_PERIOD, MAX_EVIDENCE_PERIOD);
         (now < end).then(|| now + self.next_backoff(MAX_BACKOFF))
     }
 

@@ -322,10 +322,10 @@ impl<'a> Calibration<'a> {
     }
 
     /// Looks for a failover that is so quick that few operations of the usual pauses fall into it.
-    /// Pauses each node for only `length`, but with as many operations, and returns the outages.
+    /// Pauses each node for only `length`, but at a higher rate, and returns the outages.
     ///
-    /// This is skipped for nodes that need no leader, because they never talk to each other or do
-    /// not order their operations.
+    /// This is skipped for nodes that rarely have a leader: those that never talk to each other, or
+    /// do not order their operations.
     fn run_brief_pauses(
         &mut self,
         baseline: &Baseline,

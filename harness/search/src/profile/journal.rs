@@ -121,14 +121,13 @@ impl Traffic {
     /// Returns `true` if the largest messages in the last third of the messages are more than 1.5
     /// times as large as the largest in the first third.
     pub(super) fn has_growing_messages(&self) -> bool {
-        // Take the tenth largest of the late messages, because a few can be large by chance, as when
-        // a leader batches requests. Take the very largest of the early ones, because a cluster that
-        // is still starting sends few messages with data.
+        // Compare the tenth largest of each third. A few messages can be large by chance, for example
+        // because a leader has batched the requests that arrived together.
         const RANK: usize = 10;
 
         let third = self.sizes.len() / 3;
         let sizes = self.sizes.iter().map(|&(_, size)| size);
-        let early = sizes.clone().take(third).max().unwrap_or(0);
+        let early = sizes.clone().take(third).k_largest(RANK).min().unwrap_or(0);
         let late = sizes.rev().take(third).k_largest(RANK).min().unwrap_or(0);
         2 * late > 3 * early
     }
