@@ -346,7 +346,9 @@ fn add_and_read(directory: &Path, id: &str, data: Option<&str>) -> String {
     }
     drop(stdin);
     let out = text(&node.wait_with_output().unwrap().stdout);
-    out.lines().last().unwrap_or_default().to_owned()
+    // On a busy machine, the node may also gossip before it exits.
+    let read = out.lines().find(|line| line.contains("read_ok"));
+    read.unwrap_or_default().to_owned()
 }
 
 #[test]

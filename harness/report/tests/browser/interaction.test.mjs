@@ -49,21 +49,21 @@ test("all zoom and pan gestures move the window", async () => {
     await showWholeRun(page);
     const stage = page.locator("#diagram .timeline");
     const box = await stage.boundingBox();
-    const pointAt = (seconds) => [box.x + 66 + ((box.width - 80) * seconds) / 20, box.y + 60];
+    const pointAt = (seconds) => [box.x + 66 + ((box.width - 80) * seconds) / 22.145, box.y + 60];
     await stage.focus();
     await page.keyboard.press("+");
-    assert.deepEqual(await currentWindow(page), { from: 4.002, to: 16.008 });
+    assert.deepEqual(await currentWindow(page), { from: 4.429, to: 17.716 });
     await page.keyboard.press("ArrowRight");
     const panned = await currentWindow(page);
-    assert.deepEqual([panned.from.toFixed(1), panned.to.toFixed(1)], ["5.8", "17.8"]);
+    assert.deepEqual([panned.from.toFixed(1), panned.to.toFixed(1)], ["6.4", "19.7"]);
     await page.keyboard.press("0");
     await settled(page);
-    await page.mouse.move(...pointAt(10));
+    await page.mouse.move(...pointAt(22.145 / 2));
     await page.mouse.wheel(0, -240);
     const zoomed = await currentWindow(page);
-    assert.ok(Math.abs(zoomed.from + zoomed.to - 20) < 0.1 && zoomed.to - zoomed.from < 13, JSON.stringify(zoomed));
+    assert.ok(Math.abs(zoomed.from + zoomed.to - 22.145) < 0.1 && zoomed.to - zoomed.from < 14.4, JSON.stringify(zoomed));
     await page.mouse.down();
-    await page.mouse.move(...pointAt(12), { steps: 3 });
+    await page.mouse.move(...pointAt(13), { steps: 3 });
     await page.mouse.up();
     assert.ok((await currentWindow(page)).from < zoomed.from - 0.9, "dragging to the right pans back in time");
     await page.keyboard.press("0");
@@ -84,7 +84,7 @@ test("all zoom and pan gestures move the window", async () => {
     await page.mouse.move(minimap.x + 66 + (minimap.width - 80) * 0.75, minimap.y + 10, { steps: 3 });
     await page.mouse.up();
     const selected = await currentWindow(page);
-    assert.ok(Math.abs(selected.from - 10) < 0.2 && Math.abs(selected.to - 15) < 0.2, JSON.stringify(selected));
+    assert.ok(Math.abs(selected.from - 11.1) < 0.2 && Math.abs(selected.to - 16.6) < 0.2, JSON.stringify(selected));
     await page.click("#whole-run");
     const { x, y } = await page.locator("#diagram .timeline").boundingBox();
     const client = await page.context().newCDPSession(page);
@@ -103,15 +103,15 @@ test("charts zoom together, apart from the diagram", async () => {
     await openTab(page, "network");
     const period = async () => (await textOf(page, "#links .note")).split(",")[0];
     await page.locator("#links").scrollIntoViewIfNeeded();
-    assert.equal(await period(), "0.000 s to 20.010 s");
+    assert.equal(await period(), "0.000 s to 22.145 s");
     assert.ok(await page.locator("#whole-run").isHidden());
 
     const diagram = await currentWindow(page);
     await page.locator("#rates .timeline").first().press("+");
-    assert.equal(await period(), "4.002 s to 16.008 s");
+    assert.equal(await period(), "4.429 s to 17.716 s");
     assert.deepEqual(await currentWindow(page), diagram);
     await page.click("#whole-run");
-    assert.equal(await period(), "0.000 s to 20.010 s");
+    assert.equal(await period(), "0.000 s to 22.145 s");
   });
 });
 

@@ -140,14 +140,14 @@ test("minimap spans the whole run during an excerpt", async () => {
 
     const { x, y, width } = await page.locator(".overview").boundingBox();
     const pointAt = (fraction) => [x + 66 + (width - 80) * fraction, y + 10];
-    await page.mouse.move(...pointAt(0.4));
+    await page.mouse.move(...pointAt(0.35));
     await page.mouse.down();
-    await page.mouse.move(...pointAt(0.45));
+    await page.mouse.move(...pointAt(0.4));
     await page.mouse.up();
     const period = await textOf(page, "#diagram .period");
     // Each end snaps to an event, and the early rounds of final reads are 0.5 s apart.
     const [from, to] = period.split(" to ").map(parseFloat);
-    assert.ok(Math.abs(from - (0.4 * end) / 1e9) < 0.5 && Math.abs(to - (0.45 * end) / 1e9) < 0.5, period);
+    assert.ok(Math.abs(from - (0.35 * end) / 1e9) < 0.5 && Math.abs(to - (0.4 * end) / 1e9) < 0.5, period);
     assert.ok(!period.includes("filtered"), period);
   });
 });

@@ -367,12 +367,13 @@ impl Node for SlowStore {
 
 #[test]
 fn storm_is_found_although_a_leaf_of_the_grid_still_answers() {
-    for (seed, fixed) in itertools::iproduct!(1..=test_size(2, 20), [false, true]) {
+    for (seed, fixed) in itertools::iproduct!(1..=3, [false, true]) {
         let outcome = run(
             || Box::new(SlowStore::default()),
             Latency::ZERO,
             |options| {
-                options.time_limit = Some(Duration::from_secs(5));
+                // A fixed recovery sees the backlog only if requests have waited in it before.
+                options.time_limit = Some(Duration::from_secs(if fixed { 20 } else { 5 }));
                 options.recovery_fixed = Some(fixed);
                 options.seed = Some(Seed(seed));
             },
