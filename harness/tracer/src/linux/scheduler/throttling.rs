@@ -41,7 +41,7 @@ struct ProcessState {
 impl ProcessState {
     fn at(call: &Call) -> Option<ProcessState> {
         Some(ProcessState {
-            registers: call.registers,
+            registers: call.registers.without_step_flag(),
             memory_digest: memory_digest(call.tid)?,
             file_positions: proc::open_files(call.tid)
                 .map(|(fd, _)| file_position(call, fd))
@@ -74,7 +74,7 @@ impl Streak {
                 false
             }
             Some(1..=MAX_CYCLE_LEN) => self.sample.as_ref().is_some_and(|sample| {
-                sample.registers == call.registers
+                sample.registers == call.registers.without_step_flag()
                     && ProcessState::at(call).as_ref() == Some(sample)
             }),
             _ => false,

@@ -57,9 +57,9 @@ const MIN_PROGRESS: u64 = 100 * MILLISECOND;
 /// second.
 const MAX_SPIN_LOOPS: u64 = 100;
 const MAX_SPIN_LOOPS_PER_SECOND: u64 = 30;
-/// During a shutdown, a thread that runs for this many ticks without a stop is searched once for a
+/// During a shutdown, a thread that computes for this long without a stop is searched once for a
 /// loop of up to this many steps. That covers the polling of a channel in an unoptimized program.
-const SHUTDOWN_SEARCH_TICK: u32 = 2;
+const SHUTDOWN_SEARCH_AFTER: u64 = 5 * MILLISECOND;
 const SHUTDOWN_SEARCH_LEN: u32 = 1_024;
 /// The maximum resident set size of a process in bytes.
 const MEMORY_LIMIT: u64 = 2 << 30;
@@ -103,6 +103,8 @@ pub(super) struct Observation {
     initial_cpu_time: Option<u64>,
     /// `true` if the thread was found asleep in the kernel.
     has_slept: bool,
+    /// `true` if the thread has had the early search of a shutdown.
+    has_searched: bool,
     pub(super) interruption: Option<Interruption>,
 }
 
@@ -277,7 +279,9 @@ impl Tracer {
         let full_search_after = CPU_TIME_SLICE / if has_concurrency { 10 } else { 2 };
         let max_len = if computed >= full_search_after {
             MAX_LOOP_LEN
-        } else if is_shutting_down && observation.ticks == SHUTDOWN_SEARCH_TICK {
+        } else if is_shutting_down && computed >= SHUTDOWN_SEARCH_AFTER && !observation.has_searched
+        {
+            observation.has_searched = true;
             SHUTDOWN_SEARCH_LEN
         } else if observation.ticks.is_multiple_of(interval) {
             thread.longest_spin

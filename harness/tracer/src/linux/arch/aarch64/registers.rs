@@ -46,6 +46,12 @@ impl Registers {
         write_register_set(tid, NT_ARM_SYSTEM_CALL, &self.syscall_number.to_le_bytes());
     }
 
+    /// Returns the registers at a system call without any trace of how the thread got there.
+    pub(crate) fn without_step_flag(self) -> Registers {
+        // `read` has already removed the flag.
+        self
+    }
+
     pub(crate) fn zeroed() -> Registers {
         Registers {
             // SAFETY: `user_regs_struct` contains only integers, so all-zero bytes are valid.

@@ -22,6 +22,15 @@ impl Registers {
         _ = ptrace::setregs(Pid::from_raw(tid), self.0);
     }
 
+    /// Returns the registers at a system call without any trace of how the thread got there.
+    pub(crate) fn without_step_flag(mut self) -> Registers {
+        /// The flag that is set during a single step. `syscall` saves the flags in `r11`.
+        const TRAP_FLAG: u64 = 1 << 8;
+
+        self.0.r11 &= !TRAP_FLAG;
+        self
+    }
+
     pub(crate) fn zeroed() -> Registers {
         // SAFETY: `user_regs_struct` contains only integers, so all-zero bytes are a valid value.
         Registers(unsafe { std::mem::zeroed() })
