@@ -193,6 +193,7 @@ fn nightly_luck_decides_no_property_of_a_profile() {
         ["buggy_raft", "buggy_paxos", "buggy_log"].map(|name| example(name).display().to_string());
     for (flags, has_failover) in [
         (format!("-w lin-kv --bin {raft} log-reads"), true),
+        (format!("-w lin-kv --bin {raft} read-index 0.5"), true),
         (format!("-w lin-kv --bin {paxos} correct"), false),
         (format!("-w kafka --bin {log} correct"), true),
         ("-w lin-kv --builtin raft".to_owned(), true),

@@ -338,20 +338,33 @@ impl<'a> Calibration<'a> {
 
         let mut nodes = self.fault_free.nodes();
         nodes.truncate(MAX_PAUSED_NODES);
-        let pauses = plan_pauses(nodes, baseline.startup_time, length);
 
-        let mut spec = self.pausing_spec(&pauses);
-        // Add clients, because an outage holds up more of them at this rate.
-        if self.given.concurrency.is_none() && self.given.client.is_none() {
-            spec.concurrency = Some(Concurrency::PerNode(4 * CLIENTS_PER_NODE));
+        // Pause each node in a simulation of its own, where that is cheap. These runs are the same
+        // until the pause, so one of them hits the leader. If nodes are paused in turn, one that
+        // has resumed can win an election, and the pauses may miss every leader.
+        let can_repeat = self.fault_free.sim() && !self.is_expensive(baseline.cost.startup);
+        let nodes_per_run = if can_repeat { 1 } else { nodes.len() };
+
+        for nodes in nodes.chunks(nodes_per_run) {
+            let pauses = plan_pauses(nodes.to_vec(), baseline.startup_time, length);
+            let mut spec = self.pausing_spec(&pauses);
+            // Add clients, because an outage holds up more of them at this rate.
+            if self.given.concurrency.is_none() && self.given.client.is_none() {
+                spec.concurrency = Some(Concurrency::PerNode(4 * CLIENTS_PER_NODE));
+            }
+            let records = self.run(&spec)?;
+
+            // Ignore an outage that does not end, because the rate may be too high for the cluster.
+            let outages = pauses
+                .iter()
+                .filter_map(|pause| records.outage_during(pause, baseline))
+                .filter(|outage| !outage.is_zero())
+                .collect_vec();
+            if !outages.is_empty() {
+                return Ok(outages);
+            }
         }
-        let records = self.run(&spec)?;
-
-        // Ignore an outage that does not end, because the rate may be too high for the cluster.
-        let outages = pauses
-            .iter()
-            .filter_map(|pause| records.outage_during(pause, baseline));
-        Ok(outages.filter(|outage| !outage.is_zero()).collect())
+        Ok(Vec::new())
     }
 
     /// Returns a run that has the `pauses`, followed by a restart of the last node. The restart
