@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use swelkie::internal::Plan;
+use swelkie::internal::{Plan, render_html};
 use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
@@ -132,7 +132,7 @@ fn run_once(
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     let name = name(spec);
-    let report = match execute(spec, harness, arguments.runner.quiet) {
+    let mut report = match execute(spec, harness, arguments.runner.quiet) {
         Ok(report) => report,
         Err(error) => {
             // A run that could not be executed still appears in the CI reports.
@@ -150,11 +150,12 @@ fn run_once(
 
     let status = report.exit_status;
     let directory = report.run.directory.clone();
-    let case = Case::from_report(name, report);
+    let case = Case::from_report(name, report.clone());
     reporter.add([case.clone()]);
     print_report(&case, arguments, reporter)?;
     announce_results_file(directory.as_deref(), arguments, harness)?;
     reporter.finish(status);
+    terminal::warn_all(&render_html(&mut report, harness));
 
     match directory {
         Some(directory) if arguments.runner.shrink && status == ExitStatus::Failure => {
@@ -164,11 +165,12 @@ fn run_once(
     }
 }
 
+/// Executes a run, and shows its progress. Leaves [`render_html`] to the caller.
 pub(crate) fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<Report> {
     let plan = Plan::with_harness(spec, harness)?;
     environment::warn_about_dropped([spec], harness);
     let mut progress = RunProgress::new(plan.spec(), quiet, Signals::install()?);
-    let result = plan.run(&mut progress);
+    let result = plan.run_to_verdict(&mut progress);
     progress.clear();
     Ok(result?)
 }

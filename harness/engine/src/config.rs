@@ -291,4 +291,7 @@ pub struct JournalConfig {
     /// The size limit of each file, in bytes. Beyond it, the message log omits bodies, the history
     /// omits read results, and the event log omits log lines.
     pub body_limit: u64,
+    /// The bytes that replies to clients may take in the message log. Beyond that, a large reply
+    /// loses its body, because the history has its result too.
+    pub reply_limit: u64,
 }

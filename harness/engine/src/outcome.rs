@@ -129,6 +129,8 @@ pub struct FinishedRun {
     pub in_flight: u64,
     /// Number of bodies, read results and messages that the journal omitted because of its limit.
     pub omitted: u64,
+    /// The size of the message journal without the replies to clients, in bytes.
+    pub journal_bytes: u64,
     /// The names of the network endpoints.
     pub directory: Directory,
 }

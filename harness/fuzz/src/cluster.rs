@@ -86,7 +86,7 @@ impl Run {
                 services: &service_names,
                 builtin: false,
                 selection: Selection::Missing(verdict),
-                limit: u64::MAX,
+                source: None,
             };
             let propagation = Propagation::read(&query, &|| self.open_journal());
             analysis.propagation = Some(propagation.expect(READABLE));
@@ -161,6 +161,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
             history: true,
             events: true,
             body_limit: u64::MAX,
+            reply_limit: u64::MAX,
         },
     }
 }

@@ -252,7 +252,7 @@ fn splice(text: &mut Vec<u8>, field: &str, json: &str) {
 /// The fields that all message types share.
 ///
 /// The ids are raw values because nodes put arbitrary JSON there, including null and strings.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, serde::Serialize)]
 pub struct Header<'a> {
     /// The `type` field, or an empty string if it is missing.
     #[serde(rename = "type", borrow, default)]

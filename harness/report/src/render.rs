@@ -6,6 +6,7 @@
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use swelkie_analysis::propagation::MAX_JOURNAL_BYTES;
 use swelkie_store::archive::Archive;
 
 use crate::ci;
@@ -15,24 +16,19 @@ use crate::html::{self, HtmlOptions};
 /// The file name of the HTML report.
 pub const REPORT: &str = "report.html";
 
-/// The size of the largest journal whose paths are analyzed for the report of a new run. The
-/// propagation analysis during the run has the same limit.
-const MAX_JOURNAL_BYTES: u64 = 256 << 20;
-
 /// The name of a file in the run directory, and the function that writes it.
 type Renderer = (&'static str, fn(&Archive) -> io::Result<()>);
 
-/// Writes `junit.xml`, and the HTML report if `with_report` is set. Returns a warning for each file
-/// that could not be written.
+/// Writes `junit.xml`. Returns a warning if that fails.
 #[must_use]
-pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
-    let mut renderers: Vec<Renderer> = Vec::new();
-    if with_report {
-        renderers.push((REPORT, write_report));
-    }
-    // Write `junit.xml` last, because it links to the HTML report only if the report exists.
-    renderers.push(("junit.xml", ci::write_junit));
-    render(&renderers, archive)
+pub fn junit(archive: &Archive) -> Vec<String> {
+    render(&[("junit.xml", ci::write_junit)], archive)
+}
+
+/// Writes the HTML report. Returns a warning if that fails.
+#[must_use]
+pub fn html(archive: &Archive) -> Vec<String> {
+    render(&[(REPORT, write_report)], archive)
 }
 
 /// Writes Maelstrom's `results.edn` and `jepsen.log`, and `history.edn` unless the run's records

@@ -163,13 +163,29 @@ pub struct ValueSource {
     pub exact: bool,
     /// The message type and key path of each field, such as `gossip.messages[]`.
     pub carriers: Vec<String>,
-    /// `true` if the reads have ruled out a field or corrected a time. The analysis can otherwise
-    /// be repeated without them.
+    /// The same fields by number, if they were inferred, so that a report need not infer them again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<MessageField>,
+    /// `true` if the inference may have mistaken a field for a carrier of values, or missed one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ambiguous: bool,
+    /// `true` if the reads have corrected a time. The analysis can otherwise be repeated without
+    /// them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub corrected: bool,
     /// `true` if values may have arrived earlier, in a field that no read has shown to deliver them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upper_bounds: bool,
+}
+
+/// A place in which messages can hold values. Message types and key paths are numbered in the order
+/// in which they first occur between the nodes and services of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct MessageField {
+    /// The number of the message type, such as `gossip`.
+    pub message_type: u32,
+    /// The number of the key path, such as `messages[]`.
+    pub path: u32,
 }
 
 /// The reason why the messages of a run do not show how its values spread.
@@ -411,6 +427,10 @@ pub struct RunInfo {
     /// `true` if the history, journal and node files were discarded because of `--keep`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub records_discarded: bool,
+    /// The size of the message journal without the replies to clients, in bytes. It is `None` until
+    /// the run has finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub journal_bytes: Option<u64>,
     /// The last distinct log lines of the nodes that the first anomaly involves, up to the time of
     /// that anomaly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -39,7 +39,7 @@ impl<'a> StoredValues<'a> {
             // An input that is not a valid value cannot be traced.
             if matches!(&*add.f, "broadcast" | "add")
                 && let Some(mut operation) = restore(add, "add", names)
-                && let Ok(value) = history.values.intern(operations.input(add))
+                && let Ok(value) = history.values.intern(&add.input)
             {
                 operation.input = Value::Interned(value);
                 history.operations.push(operation);
@@ -68,9 +68,12 @@ impl<'a> StoredValues<'a> {
     }
 
     /// Adds the successful reads to the history.
-    pub fn load_reads(&mut self) {
+    ///
+    /// # Errors
+    /// Returns an error if the history cannot be read.
+    pub fn load_reads(&mut self) -> io::Result<()> {
         if std::mem::replace(&mut self.has_reads, true) {
-            return;
+            return Ok(());
         }
         let mut reads: Vec<&StoredOperation> = checked_operations(self.operations)
             .filter(|read| read.f == "read" && read.completion == Completion::Ok)
@@ -82,10 +85,10 @@ impl<'a> StoredValues<'a> {
         let mut values = Vec::new();
         for read in reads {
             values.clear();
-            let output = self.operations.output(read);
+            let output = self.operations.output(read)?;
             // Skip the result `null`, which also stands for one that was too large to record.
             if output.starts_with('[')
-                && added.find_all(output, &mut values)
+                && added.find_all(&output, &mut values)
                 && let Some(mut operation) = restore(read, "read", self.archive.report.nodes())
             {
                 operation.output = Value::ReadDiff(tracker.observe(operation.node, &values));
@@ -93,24 +96,26 @@ impl<'a> StoredValues<'a> {
                 self.history.operations.push(operation);
             }
         }
+        Ok(())
     }
 
-    /// Repeats the run's analysis for the values in `selection`, unless the journal has more than
-    /// `limit` bytes.
+    /// Traces the values in `selection` through the fields that the run's own analysis has found.
+    /// Skips a journal that has more than `limit` bytes apart from the replies to clients.
     ///
     /// # Errors
     /// Returns an error if the journal is missing or cannot be read.
     pub fn trace(&mut self, selection: Selection, limit: u64) -> io::Result<Propagation> {
         let archive = self.archive;
         let report = &archive.report;
-        let is_journal_usable =
-            (1..=limit).contains(&archive.directory.join("messages.jsonl").metadata()?.len());
+        let file_size = archive.directory.join("messages.jsonl").metadata()?.len();
+        let is_too_large = report.run.journal_bytes.unwrap_or(file_size) > limit;
+        let is_journal_usable = file_size > 0 && !is_too_large;
         let needs_reads = report
             .propagation
             .as_ref()
             .is_none_or(|source| source.corrected);
         if is_journal_usable && needs_reads && report.route_doubt.is_none() {
-            self.load_reads();
+            self.load_reads()?;
         }
 
         let services = services::all();
@@ -120,8 +125,11 @@ impl<'a> StoredValues<'a> {
             services: &services,
             builtin: report.spec.builtin.is_some() && !report.run.custom_node,
             selection,
-            limit,
+            source: report.propagation.as_ref(),
         };
+        if is_too_large {
+            return Ok(Propagation::too_large(&query, limit));
+        }
         if let Some(doubt) = report.route_doubt {
             return Ok(reader::doubted(&query, doubt));
         }

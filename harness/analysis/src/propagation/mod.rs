@@ -63,8 +63,8 @@ pub struct Query<'a> {
     pub builtin: bool,
     /// The values whose paths are traced.
     pub selection: Selection<'a>,
-    /// The maximum journal size in bytes, usually [`DEFAULT_LIMIT`]. Larger journals are skipped.
-    pub limit: u64,
+    /// The result of an earlier analysis of the same journal, which saves the inference.
+    pub source: Option<&'a ValueSource>,
 }
 
 /// The values to trace for [`Propagation::paths`] and for explanations.
@@ -81,21 +81,15 @@ pub enum Selection<'a> {
     Detailed(&'a [&'a str]),
 }
 
-/// The default journal size limit: 1 GiB, which takes two to ten seconds to analyze.
-pub const DEFAULT_LIMIT: u64 = 1 << 30;
+/// The size of the largest journal that is analyzed while the user waits for a run, in bytes.
+pub const MAX_JOURNAL_BYTES: u64 = 256 << 20;
 
 /// The remark that ends a statement about message contents, if their inference was ambiguous.
 pub(crate) const INFERRED_CAVEAT: &str = " (message contents are inferred)";
 
 /// The result of a propagation analysis.
 pub struct Propagation {
-    /// `false` if the contents of messages were inferred.
-    exact: bool,
-    /// `true` if the inference may have mistaken a field for a carrier of values, or missed one.
-    ambiguous: bool,
-    upper_bounds: bool,
-    /// The labels of the message fields that contain values.
-    carriers: Vec<String>,
+    source: ValueSource,
     warnings: Vec<String>,
     skipped: bool,
     doubt: Option<RouteDoubt>,
@@ -123,15 +117,21 @@ impl Propagation {
         reader::read(query, open)
     }
 
+    /// Returns the result for a journal that is not analyzed, because it has more than `limit` bytes
+    /// apart from the replies to clients.
+    #[must_use]
+    pub fn too_large(query: &Query, limit: u64) -> Propagation {
+        let reason = format!(
+            "the messages take more than {} MiB; try a lower --time-limit or --rate",
+            limit >> 20
+        );
+        reader::skipped(query, &reason)
+    }
+
     /// Returns the message fields that values were extracted from.
     #[must_use]
     pub fn source(&self) -> ValueSource {
-        ValueSource {
-            exact: self.exact,
-            carriers: self.carriers.clone(),
-            corrected: self.arrivals.is_corrected,
-            upper_bounds: self.upper_bounds,
-        }
+        self.source.clone()
     }
 
     /// Returns `true` if the journal could not be analyzed, in which case there are no metrics or
@@ -144,7 +144,7 @@ impl Propagation {
     /// Returns `true` if the inference may have mistaken a field for a carrier of values, or missed one.
     #[must_use]
     pub fn is_ambiguous(&self) -> bool {
-        self.ambiguous
+        self.source.ambiguous
     }
 
     /// Returns the reason why the reads rule out the analysis, which then counts as skipped.

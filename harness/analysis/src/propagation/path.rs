@@ -38,6 +38,9 @@ pub struct Arrival {
     pub to: NodeId,
     /// The recipient's index in [`Path::endpoints`].
     pub endpoint: usize,
+    /// The send time, in nanoseconds since the start of the run.
+    #[serde(skip)]
+    pub sent_ns: Nanos,
     /// The delivery time, in nanoseconds since the start of the run.
     pub at_ns: Nanos,
     /// The message's id in the journal.
@@ -124,7 +127,7 @@ impl Propagation {
         Path {
             value: trace.text.clone(),
             value_id: trace.value,
-            exact: self.exact,
+            exact: self.source.exact,
             arrivals: self.build_arrivals(trace),
             endpoints,
             losses: trace.losses.clone(),
@@ -150,6 +153,7 @@ impl Propagation {
                 from: arrival.from.clone(),
                 to: self.endpoints.names[arrival.endpoint as usize].clone(),
                 endpoint: arrival.endpoint as usize,
+                sent_ns: arrival.sent,
                 at_ns: arrival.time,
                 message: arrival.message,
                 incarnation: arrival.incarnation,
@@ -163,7 +167,8 @@ impl Propagation {
 
     /// Returns what `trace` shows about one endpoint at the end of the run.
     fn endpoint_state(&self, trace: &ValueTrace, endpoint: usize) -> EndpointState {
-        let latest = trace.latest[endpoint];
+        let inbound = self.traces.inbound(trace, endpoint);
+        let latest = inbound.latest.map(|arrival| arrival as usize);
         let restarts_ns = match latest {
             // These are the starts of the incarnations after the one that received the value.
             // Incarnations count from 1, so the number of an incarnation is the index of the next.
@@ -174,16 +179,16 @@ impl Propagation {
             None => Vec::new(),
         };
 
-        let inbound = &trace.inbound[endpoint];
+        let dropped = inbound.dropped.as_deref().cloned().unwrap_or_default();
         EndpointState {
             name: self.endpoints.names[endpoint].clone(),
             service: endpoint >= self.endpoints.nodes,
             latest,
             restarts_ns,
             redundant_deliveries: inbound.redundant_deliveries,
-            dropped: inbound.drops.clone(),
-            attempts: inbound.attempts.clone(),
-            in_flight: inbound.in_flight,
+            dropped: dropped.drops,
+            attempts: dropped.attempts,
+            in_flight: inbound.in_flight.into(),
         }
     }
 }

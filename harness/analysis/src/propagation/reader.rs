@@ -1,12 +1,13 @@
 //! The main pass over the journal, which records where values went.
 
-use std::io::{self, BufRead, Read as _};
+use std::io::{self, BufRead};
 
 use swelkie_checkers::{Nanos, ValueId};
 use swelkie_engine::{DropReason, Omitted};
+use swelkie_protocol::NodeId;
 use swelkie_protocol::text::counted;
 use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
-use swelkie_store::report::RouteDoubt;
+use swelkie_store::report::{RouteDoubt, ValueSource};
 
 use super::arrivals::{Arrivals, Delivery, MAX_CELLS, MessageCounts};
 use super::bodies::{self, RequestKind};
@@ -40,8 +41,11 @@ enum PendingMessage {
 struct ValueMessage {
     /// The sending endpoint, or `None` for a client.
     src: Option<u32>,
+    sender: NodeId,
     dest: u32,
     sent: Nanos,
+    /// `true` once a copy of the message has been dropped.
+    was_dropped: bool,
     values: Box<[ValueId]>,
     /// One [`Leg`] for each traced value in the message.
     legs: Vec<Leg>,
@@ -50,8 +54,6 @@ struct ValueMessage {
 /// The defects of a journal that limit or prevent the analysis.
 #[derive(Default)]
 struct Defects {
-    /// `true` if the journal exceeds [`Query::limit`].
-    too_long: bool,
     /// `true` if a message that may have delivered a new value has no body.
     bodies_missing: bool,
     /// The data that the journal omits at the current position.
@@ -71,7 +73,7 @@ pub(super) fn read<'a>(
     let endpoints = Endpoints::new(query.history, query.services);
     if endpoints.names.len().saturating_mul(added.id_bound()) > MAX_CELLS {
         let reason = "the run has too many values for its number of nodes";
-        return Ok(skipped(query, added, endpoints, reason));
+        return Ok(skipped(query, reason));
     }
 
     let mut reader = PropagationReader::new(query, added, endpoints);
@@ -79,11 +81,10 @@ pub(super) fn read<'a>(
 
     let mut doubt = reader.arrivals.audit(&reader.added);
     if let Some(reason) = reader.reason_to_skip(doubt) {
-        return Ok(skipped(query, reader.added, reader.endpoints, &reason));
+        return Ok(skipped(query, &reason));
     }
 
     if let Some(carriers) = &reader.carriers {
-        reader.arrivals.is_corrected |= carriers.has_digests || carriers.has_suspects;
         doubt = doubt.or(carriers.is_undecided.then_some(RouteDoubt::TooFewReads));
     }
     Ok(match doubt {
@@ -94,11 +95,9 @@ pub(super) fn read<'a>(
 
 /// Returns an empty result, with a warning that describes `doubt`.
 pub(super) fn doubted(query: &Query, doubt: RouteDoubt) -> Propagation {
-    let added = AddedValues::from_history(query.history);
-    let endpoints = Endpoints::new(query.history, query.services);
     Propagation {
         doubt: Some(doubt),
-        ..skipped(query, added, endpoints, &doubt.to_string())
+        ..skipped(query, &doubt.to_string())
     }
 }
 
@@ -110,34 +109,28 @@ fn read_journal<'a>(
 ) -> io::Result<()> {
     // Unless the nodes are built in, a first pass must find the message fields that contain values.
     if !query.builtin {
-        let inferred = inference::infer_carriers(
-            open()?,
-            query.limit,
-            &reader.added,
-            &reader.endpoints,
-            &reader.arrivals.reads,
-        )?;
-        let Some(carriers) = inferred else {
-            // Inference gives up only on a journal that exceeds the limit.
-            reader.defects.too_long = true;
-            return Ok(());
-        };
-        reader.carriers = Some(carriers);
+        reader.carriers = Some(match query.source {
+            Some(source) => Carriers::restore(source, &reader.endpoints),
+            None => inference::infer_carriers(
+                open()?,
+                &reader.added,
+                &reader.endpoints,
+                &reader.arrivals.reads,
+            )?,
+        });
     }
 
-    let pass = journal::read(open()?.take(query.limit.saturating_add(1)), reader)?;
-    reader.defects.too_long = pass.bytes > query.limit;
+    let pass = journal::read(open()?, reader)?;
     reader.defects.malformed_lines = pass.malformed_lines;
     Ok(())
 }
 
 /// Returns an empty result, with a warning that gives the reason.
-fn skipped(query: &Query, added: AddedValues, endpoints: Endpoints, reason: &str) -> Propagation {
+pub(super) fn skipped(query: &Query, reason: &str) -> Propagation {
+    let added = AddedValues::from_history(query.history);
+    let endpoints = Endpoints::new(query.history, query.services);
     Propagation {
-        exact: query.builtin,
-        ambiguous: false,
-        upper_bounds: false,
-        carriers: carrier_labels(query, None),
+        source: value_source(query, None, false),
         warnings: vec![format!("skipped the propagation analysis: {reason}")],
         skipped: true,
         doubt: None,
@@ -151,11 +144,18 @@ fn skipped(query: &Query, added: AddedValues, endpoints: Endpoints, reason: &str
     }
 }
 
-fn carrier_labels(query: &Query, inferred: Option<&Carriers>) -> Vec<String> {
-    match inferred {
-        Some(carriers) => carriers.labels(),
-        None if query.builtin => BUILTIN_CARRIERS.map(str::to_owned).into(),
-        None => Vec::new(),
+fn value_source(query: &Query, inferred: Option<&Carriers>, corrected: bool) -> ValueSource {
+    ValueSource {
+        exact: query.builtin,
+        carriers: match inferred {
+            Some(carriers) => carriers.labels(),
+            None if query.builtin => BUILTIN_CARRIERS.map(str::to_owned).into(),
+            None => Vec::new(),
+        },
+        fields: inferred.map(Carriers::fields).unwrap_or_default(),
+        ambiguous: inferred.is_some_and(Carriers::is_ambiguous),
+        corrected,
+        upper_bounds: inferred.is_some_and(|carriers| carriers.has_suspects),
     }
 }
 
@@ -199,8 +199,9 @@ struct PropagationReader<'a> {
     losses: usize,
     /// The values in the last message that was parsed.
     parsed_values: Vec<ValueId>,
-    /// The body of that message, if a built-in node sent it.
-    last_builtin_body: Vec<u8>,
+    /// The sender of that message, if it is a node or service and the body is well formed.
+    last_sender: Option<u32>,
+    last_body: Vec<u8>,
     defects: Defects,
 }
 
@@ -224,7 +225,8 @@ impl<'a> PropagationReader<'a> {
             manifest: is_detailed.then(Manifest::new),
             losses: 0,
             parsed_values: Vec::new(),
-            last_builtin_body: Vec::new(),
+            last_sender: None,
+            last_body: Vec::new(),
             defects: Defects::default(),
         }
     }
@@ -245,7 +247,9 @@ impl<'a> PropagationReader<'a> {
             dest,
             sent: at.time,
             values: self.parsed_values.as_slice().into(),
-            legs: self.start_legs(at.time, sender, src, dest),
+            sender: sender.into(),
+            was_dropped: false,
+            legs: self.traces.on_send(&self.parsed_values, src, dest),
         }
     }
 
@@ -255,42 +259,21 @@ impl<'a> PropagationReader<'a> {
         self.endpoints.record_link(src, dest);
         // Nodes often send the same body to many peers in a row. In that case, reuse the values
         // that were parsed last time.
-        if self.last_builtin_body == body {
+        if self.last_sender == Some(src) && self.last_body == body {
             return true;
         }
+
         self.parsed_values.clear();
-        self.last_builtin_body.clear();
-
-        if let Some(carriers) = &mut self.carriers {
-            let sender = self.endpoints.kind(src);
-            return carriers.extract(body, sender, &self.added, &mut self.parsed_values);
-        }
-        let is_well_formed = bodies::parse_builtin(body, &self.added, &mut self.parsed_values);
-        if is_well_formed {
-            self.last_builtin_body.extend_from_slice(body);
-        }
+        let is_well_formed = match &mut self.carriers {
+            Some(carriers) => {
+                let sender = self.endpoints.kind(src);
+                carriers.extract(body, sender, &self.added, &mut self.parsed_values)
+            }
+            None => bodies::parse_builtin(body, &self.added, &mut self.parsed_values),
+        };
+        self.last_sender = is_well_formed.then_some(src);
+        body.clone_into(&mut self.last_body);
         is_well_formed
-    }
-
-    /// Returns one leg for each traced value in the message that was parsed last.
-    fn start_legs(&mut self, sent: Nanos, sender: &str, src: Option<u32>, dest: u32) -> Vec<Leg> {
-        let mut legs = Vec::new();
-        if self.traces.is_empty() {
-            return legs;
-        }
-        for &value in &self.parsed_values {
-            let Some(trace) = self.traces.get_mut(value) else {
-                continue;
-            };
-            trace.on_send(dest);
-            legs.push(Leg {
-                value,
-                from: sender.into(),
-                parent: src.and_then(|src| trace.latest[src as usize]),
-                sent: Some(sent),
-            });
-        }
-        legs
     }
 
     /// Returns `true` if the analysis serves a verdict, and not a query for particular values. For
@@ -302,11 +285,6 @@ impl<'a> PropagationReader<'a> {
 
     /// Returns the reason to skip the analysis, or `None` if the journal supports a result.
     fn reason_to_skip(&self, doubt: Option<RouteDoubt>) -> Option<String> {
-        if self.defects.too_long {
-            let limit = self.query.limit;
-            return Some(format!("the journal has more than {limit} bytes"));
-        }
-
         if self.defects.has_segments {
             return Some("the nodes talk over sockets, whose data has no known format".to_owned());
         }
@@ -350,13 +328,11 @@ impl<'a> PropagationReader<'a> {
         warnings.extend(self.defects.warnings());
 
         Propagation {
-            exact: self.query.builtin,
-            ambiguous: self.carriers.as_ref().is_some_and(Carriers::is_ambiguous),
-            upper_bounds: self
-                .carriers
-                .as_ref()
-                .is_some_and(|carriers| carriers.has_suspects),
-            carriers: carrier_labels(&self.query, self.carriers.as_ref()),
+            source: value_source(
+                &self.query,
+                self.carriers.as_ref(),
+                self.arrivals.is_corrected,
+            ),
             warnings,
             skipped: false,
             doubt: None,
@@ -393,7 +369,7 @@ impl Observer for PropagationReader<'_> {
             self.defects.malformed_bodies += u64::from(!self.parse_peer_message(src, dest, body));
         } else {
             self.parsed_values.clear();
-            self.last_builtin_body.clear();
+            self.last_sender = None;
             match bodies::parse_request(body, &self.added, &mut self.parsed_values) {
                 Some(RequestKind::Init) => return Some(PendingMessage::Init { dest }),
                 Some(RequestKind::Read) => {
@@ -430,7 +406,7 @@ impl Observer for PropagationReader<'_> {
     fn on_duplicate(&mut self, _: Stamp, message: &mut PendingMessage, _: Option<&str>) {
         if let PendingMessage::Values(message) = message {
             for leg in &message.legs {
-                self.traces.of_leg(leg).on_send(message.dest);
+                self.traces.inbound_mut(leg, message.dest).in_flight += 1;
             }
         }
     }
@@ -464,11 +440,10 @@ impl Observer for PropagationReader<'_> {
             self.message_counts.with_new_values += 1;
         }
 
+        let incarnation = self.endpoints.incarnations[message.dest as usize].len();
         for leg in &message.legs {
-            let incarnation = self.endpoints.incarnations[message.dest as usize].len();
             self.traces
-                .of_leg(leg)
-                .on_deliver(&delivery, incarnation, leg);
+                .on_deliver(leg, &message.sender, &delivery, incarnation);
         }
     }
 
@@ -482,15 +457,22 @@ impl Observer for PropagationReader<'_> {
         let PendingMessage::Values(message) = message else {
             return;
         };
-        for leg in &mut message.legs {
-            let trace = self.traces.of_leg(leg);
-            trace.on_drop(at.time, message.dest, reason, fault, leg);
+        // The duplicates of a message count as one attempt.
+        let is_new_attempt = !std::mem::replace(&mut message.was_dropped, true);
+        for leg in &message.legs {
+            let inbound = self.traces.inbound_mut(leg, message.dest);
+            inbound.in_flight -= 1;
+            let dropped = inbound.dropped.get_or_insert_default();
+            if is_new_attempt {
+                dropped.add_attempt(&message.sender, message.sent);
+            }
+            dropped.add_drop(&message.sender, at.time, reason, fault);
 
             // There is a manifest only if details were requested.
             if self.manifest.is_some() {
                 self.losses += 1;
                 if self.losses <= MAX_LOSSES {
-                    trace.losses.push(Loss {
+                    self.traces.of_leg(leg).losses.push(Loss {
                         message: at.id,
                         endpoint: message.dest,
                     });

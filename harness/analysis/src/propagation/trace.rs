@@ -19,6 +19,7 @@ use super::arrivals::Delivery;
 
 /// The first delivery of a value to one incarnation of an endpoint.
 pub(super) struct TraceArrival {
+    pub sent: Nanos,
     pub time: Nanos,
     pub from: NodeId,
     pub endpoint: u32,
@@ -90,13 +91,24 @@ impl Attempts {
 /// The state of the messages that contain the value and were sent to one endpoint.
 #[derive(Clone, Default)]
 pub(super) struct Inbound {
-    pub in_flight: u64,
-    /// The drops since the last delivery.
+    /// The index of the latest arrival at the endpoint.
+    pub latest: Option<u32>,
+    /// The incarnation that this arrival reached.
+    incarnation: u32,
+    pub in_flight: u32,
+    /// The number of deliveries to an incarnation that already had the value.
+    pub redundant_deliveries: u64,
+    /// The drops since the last delivery. They are boxed, because most endpoints have none.
+    pub dropped: Option<Box<Dropped>>,
+}
+
+/// The dropped messages with one value and one recipient.
+#[derive(Clone, Default)]
+pub(super) struct Dropped {
+    /// The messages by the reason for their drop.
     pub drops: Vec<DropGroup>,
     /// The same messages, by sender.
     pub attempts: Vec<Attempts>,
-    /// The number of deliveries to an incarnation that already had the value.
-    pub redundant_deliveries: u64,
 }
 
 /// The number of drop times to keep per group.
@@ -108,88 +120,20 @@ pub(super) struct ValueTrace {
     /// The value, as JSON text.
     pub text: String,
     pub arrivals: Vec<TraceArrival>,
-    /// For each endpoint, the index of its latest arrival.
-    pub latest: Vec<Option<usize>>,
-    /// For each endpoint, the messages that were sent to it.
-    pub inbound: Vec<Inbound>,
     /// Every drop, if details were requested.
     pub losses: Vec<Loss>,
 }
 
 /// One traced value within an in-flight message.
 pub(super) struct Leg {
-    pub value: ValueId,
-    pub from: NodeId,
+    /// The index of the value's trace.
+    trace: u32,
     /// The index of the arrival that gave the sender the value.
-    pub parent: Option<usize>,
-    /// The send time, until the first copy of the message is dropped.
-    pub sent: Option<Nanos>,
+    parent: Option<u32>,
 }
 
-impl ValueTrace {
-    fn new(value: ValueId, text: &str, endpoints: usize) -> ValueTrace {
-        ValueTrace {
-            value,
-            text: text.to_owned(),
-            arrivals: Vec::new(),
-            latest: vec![None; endpoints],
-            inbound: vec![Inbound::default(); endpoints],
-            losses: Vec::new(),
-        }
-    }
-
-    /// Records that a message with the value was sent to `dest`.
-    pub(super) fn on_send(&mut self, dest: u32) {
-        self.inbound[dest as usize].in_flight += 1;
-    }
-
-    /// Records the delivery of the value to an incarnation of an endpoint.
-    pub(super) fn on_deliver(&mut self, delivery: &Delivery, incarnation: usize, leg: &Leg) {
-        // Attempts and drops are kept only since the latest delivery.
-        let inbound = &mut self.inbound[delivery.dest as usize];
-        inbound.in_flight -= 1;
-        inbound.attempts.clear();
-        let dropped_before = std::mem::take(&mut inbound.drops);
-
-        let latest = &mut self.latest[delivery.dest as usize];
-        if latest.is_some_and(|arrival| self.arrivals[arrival].incarnation == incarnation) {
-            inbound.redundant_deliveries += 1;
-            return;
-        }
-
-        *latest = Some(self.arrivals.len());
-        self.arrivals.push(TraceArrival {
-            time: delivery.delivered,
-            from: leg.from.clone(),
-            endpoint: delivery.dest,
-            incarnation,
-            message: delivery.message,
-            parent: leg.parent,
-            dropped_before,
-        });
-    }
-
-    /// Records that a message with the value was dropped.
-    pub(super) fn on_drop(
-        &mut self,
-        time: Nanos,
-        endpoint: u32,
-        reason: DropReason,
-        fault: Option<&str>,
-        leg: &mut Leg,
-    ) {
-        let inbound = &mut self.inbound[endpoint as usize];
-        inbound.in_flight -= 1;
-        // The duplicates of a message count as one attempt.
-        if let Some(sent) = leg.sent.take() {
-            inbound.add_attempt(&leg.from, sent);
-        }
-        inbound.add_drop(&leg.from, time, reason, fault);
-    }
-}
-
-impl Inbound {
-    fn add_attempt(&mut self, from: &NodeId, sent: Nanos) {
+impl Dropped {
+    pub(super) fn add_attempt(&mut self, from: &NodeId, sent: Nanos) {
         let earlier = self
             .attempts
             .iter_mut()
@@ -207,7 +151,13 @@ impl Inbound {
     }
 
     /// Adds a dropped message to the group with the same reason and fault, or starts that group.
-    fn add_drop(&mut self, from: &NodeId, time: Nanos, reason: DropReason, fault: Option<&str>) {
+    pub(super) fn add_drop(
+        &mut self,
+        from: &NodeId,
+        time: Nanos,
+        reason: DropReason,
+        fault: Option<&str>,
+    ) {
         let group = self
             .drops
             .iter_mut()
@@ -238,6 +188,9 @@ pub(super) struct Traces {
     traces: Vec<ValueTrace>,
     /// For each value, its index in `traces`.
     indices: Vec<Option<u32>>,
+    /// The state of each trace at each endpoint, grouped by endpoint. A message may carry thousands
+    /// of values to one endpoint, and then touches memory in order.
+    inbound: Vec<Inbound>,
 }
 
 impl Traces {
@@ -248,14 +201,82 @@ impl Traces {
         for &value in selected {
             if indices[value as usize].is_none() {
                 indices[value as usize] = Some(traces.len() as u32);
-                traces.push(ValueTrace::new(value, values.text(value), endpoints));
+                traces.push(ValueTrace {
+                    value,
+                    text: values.text(value).to_owned(),
+                    arrivals: Vec::new(),
+                    losses: Vec::new(),
+                });
             }
         }
-        Traces { traces, indices }
+        Traces {
+            inbound: vec![Inbound::default(); endpoints * traces.len()],
+            traces,
+            indices,
+        }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.traces.is_empty()
+    /// Records that a message with `values` was sent. Returns a leg for each value that is traced.
+    pub(super) fn on_send(&mut self, values: &[ValueId], src: Option<u32>, dest: u32) -> Vec<Leg> {
+        let mut legs = Vec::with_capacity(values.len().min(self.traces.len()));
+        for &value in values {
+            let Some(trace) = self.index(value) else {
+                continue;
+            };
+            let leg = Leg {
+                trace: trace as u32,
+                parent: src.and_then(|src| self.inbound[self.cell(trace, src as usize)].latest),
+            };
+            self.inbound_mut(&leg, dest).in_flight += 1;
+            legs.push(leg);
+        }
+        legs
+    }
+
+    /// Records the delivery of a value to an incarnation of an endpoint.
+    pub(super) fn on_deliver(
+        &mut self,
+        leg: &Leg,
+        from: &NodeId,
+        delivery: &Delivery,
+        incarnation: usize,
+    ) {
+        let cell = self.cell(leg.trace as usize, delivery.dest as usize);
+        let inbound = &mut self.inbound[cell];
+        inbound.in_flight -= 1;
+        let dropped = inbound.dropped.take();
+        if inbound.latest.is_some() && inbound.incarnation == incarnation as u32 {
+            inbound.redundant_deliveries += 1;
+            return;
+        }
+
+        let arrivals = &mut self.traces[leg.trace as usize].arrivals;
+        inbound.latest = Some(arrivals.len() as u32);
+        inbound.incarnation = incarnation as u32;
+        arrivals.push(TraceArrival {
+            sent: delivery.sent,
+            time: delivery.delivered,
+            from: from.clone(),
+            endpoint: delivery.dest,
+            incarnation,
+            message: delivery.message,
+            parent: leg.parent.map(|parent| parent as usize),
+            dropped_before: dropped.map(|dropped| dropped.drops).unwrap_or_default(),
+        });
+    }
+
+    fn cell(&self, trace: usize, endpoint: usize) -> usize {
+        endpoint * self.traces.len() + trace
+    }
+
+    pub(super) fn inbound(&self, trace: &ValueTrace, endpoint: usize) -> &Inbound {
+        let index = self.index(trace.value).expect("the value is traced");
+        &self.inbound[self.cell(index, endpoint)]
+    }
+
+    pub(super) fn inbound_mut(&mut self, leg: &Leg, endpoint: u32) -> &mut Inbound {
+        let cell = self.cell(leg.trace as usize, endpoint as usize);
+        &mut self.inbound[cell]
     }
 
     fn index(&self, value: ValueId) -> Option<usize> {
@@ -267,15 +288,9 @@ impl Traces {
         Some(&self.traces[self.index(value)?])
     }
 
-    pub(super) fn get_mut(&mut self, value: ValueId) -> Option<&mut ValueTrace> {
-        let index = self.index(value)?;
-        Some(&mut self.traces[index])
-    }
-
     /// Returns the trace that a leg belongs to.
     pub(super) fn of_leg(&mut self, leg: &Leg) -> &mut ValueTrace {
-        self.get_mut(leg.value)
-            .expect("only traced values should have legs")
+        &mut self.traces[leg.trace as usize]
     }
 
     /// Returns the traces in the order in which their values were selected.

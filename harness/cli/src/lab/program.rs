@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use itertools::Itertools as _;
-use swelkie::internal::Plan;
+use swelkie::internal::{Plan, render_html};
 use swelkie::{
     Concurrency, ExitStatus, Harness, InputFile, Keep, LatencyDistribution, LatencyShape, Rate,
     Report, RunError, RunSpec, Seed, TopologyChoice, UsageError, Validity,
@@ -399,12 +399,14 @@ impl FailedRun {
     /// Repeats the run with its records, and prints its summary. Returns the exit status.
     pub(super) fn report(&self, harness: &Harness) -> Result<ExitStatus> {
         let quiet = true;
-        let report = test::execute(&self.spec, harness, quiet)?;
+        let mut report = test::execute(&self.spec, harness, quiet)?;
 
         let color = terminal::color_on_stdout();
         let width = terminal::stdout_width().unwrap_or(usize::MAX);
         eprintln!("{}:", safe(&self.to_string()));
         print(&wrapped_summary(&report, color, width, Detail::Brief))?;
+        terminal::warn_all(&render_html(&mut report, harness));
+
         // Never report success, even if a nondeterministic program passes this time, because the
         // search has ended without an answer.
         Ok(report.exit_status.max(ExitStatus::Inconclusive))

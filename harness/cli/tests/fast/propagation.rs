@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::time::Duration;
 
-use swelkie_analysis::propagation::{DEFAULT_LIMIT, Propagation, Query, Selection};
+use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
@@ -86,7 +86,7 @@ fn heuristic_matches_exact_propagation() {
                 services: &[],
                 builtin,
                 selection: Selection::All,
-                limit: DEFAULT_LIMIT,
+                source: None,
             };
             let journal = || -> io::Result<Box<dyn BufRead>> {
                 let file = File::open(run.file("messages.jsonl"))?;

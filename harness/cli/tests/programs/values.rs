@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie_analysis::propagation::{DEFAULT_LIMIT, Selection, StoredValues};
+use swelkie_analysis::propagation::{Selection, StoredValues};
 use swelkie_checkers::set::Presence;
 use swelkie_checkers::{Metrics, Validity, ValueId};
 use swelkie_engine::Rate;
@@ -36,7 +36,7 @@ fn audit(run: Run, faults: &[&str]) -> Report {
     let archive = Archive::open(report.directory().unwrap()).unwrap();
     let operations = archive.operations().unwrap();
     let mut stored = StoredValues::new(&archive, &operations);
-    let propagation = stored.trace(Selection::All, DEFAULT_LIMIT).unwrap();
+    let propagation = stored.trace(Selection::All, u64::MAX).unwrap();
     let whereabouts = &stored.whereabouts;
     let mut table = stored.history.values.clone();
     let index_of = |name: &String| report.nodes().iter().position(|node| node == name).unwrap();
@@ -58,7 +58,12 @@ fn audit(run: Run, faults: &[&str]) -> Report {
     let mut reads = Vec::new();
     for read in &operations.all {
         if read.f == "read" && read.completion == Completion::Ok && !read.progress {
-            reads.push((read, table.intern_list(operations.output(read)).unwrap()));
+            reads.push((
+                read,
+                table
+                    .intern_list(&operations.output(read).unwrap())
+                    .unwrap(),
+            ));
         }
     }
 
@@ -66,7 +71,7 @@ fn audit(run: Run, faults: &[&str]) -> Report {
     // each of them has returned it for good.
     let mut times = Vec::new();
     for add in operations.all.iter().filter(|add| add.f == "broadcast") {
-        let value: ValueId = table.intern(operations.input(add)).unwrap();
+        let value: ValueId = table.intern(&add.input).unwrap();
         let Some(time) = propagation.time_to_all(value, whereabouts) else {
             continue;
         };

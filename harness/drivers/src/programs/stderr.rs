@@ -9,6 +9,7 @@ use swelkie_engine::{Exit, ExitReport, LoggedPanic};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::strip_colors;
 use swelkie_store::regular_file;
+use swelkie_store::store::check_free_space;
 
 use super::crash::{self, Activity};
 use super::excerpt::{excerpt, truncate_log, without_passing_assertions};
@@ -79,6 +80,11 @@ impl StderrLog {
             return Ok(());
         }
         let mut file = regular_file::open_with(File::options().append(true), &self.path)?;
+        if let Err(error) = check_free_space(&file, chunk.len()) {
+            self.remaining = 0;
+            writeln!(file, "\n[swelkie: log truncated: {error}]")?;
+            return Err(error);
+        }
         file.write_all(chunk)?;
         self.remaining = self.remaining.saturating_sub(chunk.len() as u64);
         if self.remaining == 0 {

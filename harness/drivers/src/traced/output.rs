@@ -7,6 +7,7 @@ use std::time::Duration;
 use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 use swelkie_store::regular_file;
+use swelkie_store::store::check_free_space;
 use swelkie_tracer::{DiskEvent, OrderedDiskCall, OutputChunk, Stream};
 
 use super::driver::Driver;
@@ -226,7 +227,11 @@ impl Driver<'_> {
 
         let path = &self.nodes[process.id.process].files.syscall_log;
         let result = regular_file::open_with(File::options().create(true).append(true), path)
-            .and_then(|mut file| writeln!(file, "{}", calls.join("\n")));
+            .and_then(|mut file| {
+                let text = calls.join("\n");
+                check_free_space(&file, text.len())?;
+                writeln!(file, "{text}")
+            });
         if let Err(error) = result {
             self.log_error.get_or_insert(Error::from_write(path, error));
         }

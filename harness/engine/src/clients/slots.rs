@@ -42,7 +42,7 @@ impl Slot {
     }
 
     /// Returns the operation in flight, if a message with this `in_reply_to` answers its request.
-    pub(super) fn awaiting(&self, in_reply_to: Option<u64>) -> Option<&PendingOperation> {
+    pub(crate) fn awaiting(&self, in_reply_to: Option<u64>) -> Option<&PendingOperation> {
         if in_reply_to == Some(self.last_msg_id) {
             self.pending.as_ref()
         } else {

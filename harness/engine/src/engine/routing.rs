@@ -254,15 +254,24 @@ impl Engine {
             directory.recorded_name(packet.src),
             directory.recorded_name(packet.dest).as_str(),
         );
-        self.cx
-            .journal
-            .record_send(now, packet.id, names, packet.payload.claimed_src(), body);
+        let claimed_src = packet.payload.claimed_src();
+        let src_role = directory.role(packet.src);
+        let dest_role = directory.role(packet.dest);
+
+        let journal = &mut self.cx.journal;
+        if dest_role == Role::Client {
+            journal.record_reply(now, packet.id, names, claimed_src, body, |header| {
+                let slots = self.operations.slots();
+                let slot = slots.find(packet.dest, directory);
+                slot.is_some_and(|slot| slots.get(slot).awaiting(header.in_reply_to()).is_some())
+            });
+        } else {
+            journal.record_send(now, packet.id, names, claimed_src, body);
+        }
         self.cx
             .traffic
             .record_send(now, packet.src, packet.dest, body.len());
 
-        let src_role = directory.role(packet.src);
-        let dest_role = directory.role(packet.dest);
         if let Some(detector) = &mut self.router.storm_detector {
             match (src_role, dest_role) {
                 (Role::Node, Role::Node) => detector.on_peer_send(packet.src),

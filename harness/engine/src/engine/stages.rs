@@ -659,6 +659,7 @@ impl Engine {
             recovery_expired: recovery.has_expired,
             in_flight: measured.in_flight,
             omitted: cx.journal.omitted(),
+            journal_bytes: cx.journal.size_without_replies(),
             directory: cx.directory,
         }
     }

@@ -61,6 +61,8 @@ pub struct SentMessage<'a> {
     pub dest: Cow<'a, str>,
     /// The body as JSON text, or `None` if it was omitted because of the journal's size limit.
     pub body: Option<&'a [u8]>,
+    /// The `type` and the ids of a reply whose body is left to the history, as a JSON object.
+    pub header: Option<&'a [u8]>,
     /// The size of the body in bytes, even if it was omitted.
     pub size: usize,
     /// `true` for a TCP segment or a UDP datagram. The body is then Swelkie's own description of
@@ -229,6 +231,10 @@ impl SentMessage<'_> {
         if self.is_segment {
             write_raw(out, ",\"socket\":true");
         }
+        if let Some(header) = self.header {
+            write_raw(out, ",\"header\":");
+            out.extend_from_slice(header);
+        }
         if let Some(body) = self.body {
             write_raw(out, ",\"body\":");
             out.extend_from_slice(body);
@@ -280,6 +286,8 @@ struct RecordFields<'a> {
     dest: Option<Str<'a>>,
     #[serde(borrow)]
     body: Option<&'a RawValue>,
+    #[serde(borrow)]
+    header: Option<&'a RawValue>,
     #[serde(default)]
     bytes: usize,
     #[serde(default)]
@@ -303,6 +311,7 @@ impl<'a> RecordFields<'a> {
             claimed_src: self.claimed_src.take(),
             dest,
             body,
+            header: self.header.map(|header| header.get().as_bytes()),
             size: body.map_or(self.bytes, <[u8]>::len),
             is_segment: self.socket,
         })
@@ -319,6 +328,7 @@ mod tests {
             r#""send","id":1,"src":"n0","dest":"n\"1","claimed_src":"n2","body":{"a": "}"}"#,
             r#""send","id":1,"src":"n0","dest":"n1","bytes":40"#,
             r#""send","id":1,"src":"n0","dest":"n1","socket":true,"body":{"type":"udp"}"#,
+            r#""send","id":1,"src":"n0","dest":"c1","header":{"type":"read_ok"},"bytes":40"#,
             r#""deliver","id":1"#,
             r#""deliver","id":1,"src":"n0","dest":"n1","body":{}"#,
             r#""duplicate","id":1,"fault":"dup-1""#,
@@ -349,6 +359,7 @@ mod tests {
             claimed_src: Some("n2".into()),
             dest: "n\"1".into(),
             body: Some(br#"{"a": "}"}"#),
+            header: None,
             size: 10,
             is_segment: false,
         };

@@ -39,7 +39,7 @@ mod message_record;
 
 use swelkie_checkers::node_assertions::{LineKind, Origin};
 use swelkie_faults::FaultEdge;
-use swelkie_protocol::{Body, NodeId, Time};
+use swelkie_protocol::{Body, Header, NodeId, Time};
 
 use crate::config::JournalConfig;
 use crate::messaging::DropReason;
@@ -56,6 +56,9 @@ const MAX_RETAINED_VALUE_LEN: usize = 256;
 /// The size up to which the body of a first delivery is recorded past the limit, in bytes. Longer
 /// bodies usually hold the sender's whole state, and would soon fill the disk again.
 const MAX_RETAINED_BODY_LEN: usize = 4096;
+
+/// The size up to which a reply keeps its body past [`JournalConfig::reply_limit`], in bytes.
+const MAX_RETAINED_REPLY_LEN: usize = 1024;
 
 /// The size up to which the log of one node is stored, in bytes, so that a looping node cannot fill
 /// the disk.
@@ -104,6 +107,8 @@ pub struct Journal {
     logs: Vec<LogUsage>,
     /// Number of bodies, values and messages omitted because of the size limit.
     omitted: u64,
+    /// The bytes of the message log that record the sending of replies to clients.
+    reply_bytes: u64,
     /// The current omission level of the message log.
     omission: Option<Omitted>,
     deliveries: DeliveryTracker,
@@ -154,6 +159,7 @@ impl Journal {
             events: Buffer::default(),
             logs: Vec::new(),
             omitted: 0,
+            reply_bytes: 0,
             omission: None,
             deliveries: DeliveryTracker::default(),
         }
@@ -192,6 +198,11 @@ impl Journal {
     /// Returns the number of bytes that have been recorded for `messages.jsonl`.
     pub(crate) fn messages_size(&self) -> u64 {
         self.messages.total()
+    }
+
+    /// Returns the size of `messages.jsonl` without the replies to clients, in bytes.
+    pub(crate) fn size_without_replies(&self) -> u64 {
+        self.messages.total() - self.reply_bytes
     }
 
     /// Records an invocation or completion.
@@ -319,10 +330,47 @@ impl Journal {
             claimed_src: claimed_src.map(|name| name.as_str().into()),
             dest: dest.into(),
             body: (!self.omits(Omitted::Bodies)).then_some(body.as_bytes()),
+            header: None,
             size: body.len(),
             is_segment: false,
         };
         self.write(time, id, MessageEvent::Send(message));
+    }
+
+    /// Records the sending of a reply to a client. Past [`JournalConfig::reply_limit`], a large
+    /// reply keeps only its header, provided that an operation `is_waiting` to record its result.
+    pub(crate) fn record_reply(
+        &mut self,
+        time: Time,
+        id: u64,
+        (src, dest): (&NodeId, &str),
+        claimed_src: Option<&NodeId>,
+        body: &Body,
+        is_waiting: impl FnOnce(&Header) -> bool,
+    ) {
+        let size_before = self.messages.total();
+        if self.reply_bytes > self.config.reply_limit
+            && body.len() > MAX_RETAINED_REPLY_LEN
+            && self.omission.is_none()
+            && let Ok(header) = body.header()
+            && is_waiting(&header)
+        {
+            let mut header_json = Vec::new();
+            json::write_json(&mut header_json, &header);
+            let message = SentMessage {
+                src: src.as_str().into(),
+                claimed_src: claimed_src.map(|name| name.as_str().into()),
+                dest: dest.into(),
+                body: None,
+                header: Some(&header_json),
+                size: body.len(),
+                is_segment: false,
+            };
+            self.write(time, id, MessageEvent::Send(message));
+        } else {
+            self.record_send(time, id, (src, dest), claimed_src, body);
+        }
+        self.reply_bytes += self.messages.total() - size_before;
     }
 
     /// Records the sending of a TCP segment or a UDP datagram with `size` bytes of data.
@@ -342,6 +390,7 @@ impl Journal {
             claimed_src: None,
             dest: dest.as_str().into(),
             body: (!self.omits(Omitted::Bodies)).then_some(description.as_bytes()),
+            header: None,
             size,
             is_segment: true,
         };
@@ -402,6 +451,7 @@ impl Journal {
             claimed_src: None,
             dest: dest.as_str().into(),
             body: (body.len() <= MAX_RETAINED_BODY_LEN).then_some(body.as_bytes()),
+            header: None,
             size: body.len(),
             is_segment: false,
         };

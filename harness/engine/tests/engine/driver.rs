@@ -118,6 +118,7 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
             history: false,
             events: false,
             body_limit: u64::MAX,
+            reply_limit: u64::MAX,
         },
     }
 }

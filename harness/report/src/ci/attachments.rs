@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use swelkie_store::regular_file;
 
 use super::Case;
-use crate::render::REPORT;
 
 /// Maximum size of one node's stderr excerpt.
 const MAX_TAIL_BYTES: u64 = 8 << 10;
@@ -43,21 +42,14 @@ impl Attachments {
             && let Some(report) = case.report()
             && let Some(directory) = &report.run.directory
         {
-            Attachments::read(directory)
+            Attachments {
+                stderr: read_tails(&directory.join("nodes")).unwrap_or_default(),
+                // The HTML report need not exist yet, because it is rendered last.
+                files: Vec::from_iter(report.run.report.clone()),
+            }
         } else {
             Attachments::default()
         }
-    }
-
-    fn read(directory: &Path) -> Attachments {
-        let stderr = read_tails(&directory.join("nodes")).unwrap_or_default();
-        let report = directory.join(REPORT);
-        let files = if report.is_file() {
-            vec![report]
-        } else {
-            Vec::new()
-        };
-        Attachments { stderr, files }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Reads a run from its directory and encodes the data that the HTML report embeds.
 
 use std::collections::BTreeMap;
-use std::{fs, io, panic, thread};
 
 use serde::Serialize;
 use swelkie_checkers::assertion::{Assertion, Operand};
@@ -10,7 +9,7 @@ use swelkie_faults::FaultKind;
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
 use swelkie_store::KeyMetric;
-use swelkie_store::archive::{Archive, Messages, Operations, Window};
+use swelkie_store::archive::{Archive, Messages, Operations, Tables, Window};
 use swelkie_store::regular_file;
 use swelkie_store::report::{MergedTrace, Report};
 
@@ -26,11 +25,6 @@ use crate::shell;
 
 /// The version of the data format, which `assets/model.js` reads.
 const FORMAT_VERSION: u32 = 3;
-
-/// If the workload spreads values, the journal (the record of all messages) is read once for the
-/// messages and again for the paths of the values. The two run in parallel if the journal has at
-/// least this many bytes. For a smaller journal, starting a thread would take longer than it saves.
-const MIN_PARALLEL_JOURNAL_BYTES: u64 = 1 << 20;
 
 /// The encoded data of an HTML report.
 pub(super) struct ReportData {
@@ -183,28 +177,22 @@ impl<'a> Records<'a> {
         options: &HtmlOptions,
         omissions: &mut Vec<String>,
     ) -> Records<'a> {
-        let operations = archive.operations().unwrap_or_else(|error| {
-            omissions.push(format!(
-                "Operations are omitted: cannot read history.jsonl ({error})."
-            ));
-            Operations::default()
-        });
+        let (
+            events,
+            Tables {
+                operations,
+                messages,
+                errors,
+            },
+        ) = Events::read(archive, options);
+        for error in errors {
+            omissions.push(format!("Some records are omitted: cannot read {error}."));
+        }
 
-        let (read_messages, paths) = read_journal(archive, &operations, options);
-        let messages = read_messages.unwrap_or_else(|error| {
-            omissions.push(format!(
-                "Messages are omitted: cannot read messages.jsonl ({error})."
-            ));
-            Messages::default()
-        });
-
+        let propagates = archive.report.spec.workload_properties().propagates;
+        let paths =
+            propagates.then(|| ValuePaths::read(archive, &operations, options.journal_bytes));
         let blocks = Blocks::read(&messages, options.body_bytes);
-        let events = Events::read(archive, &messages, &operations, options).unwrap_or_else(|error| {
-            omissions.push(format!(
-                "Log lines and the list of events are omitted: cannot read the run's records ({error})."
-            ));
-            Events::default()
-        });
         Records {
             archive,
             operations,
@@ -409,35 +397,6 @@ impl<'a> Records<'a> {
             ));
         }
     }
-}
-
-/// Reads the messages and the paths of values. Each takes one pass over the journal, and the passes
-/// run in parallel unless it is small. The paths are `None` if the workload propagates no values.
-fn read_journal(
-    archive: &Archive,
-    operations: &Operations,
-    options: &HtmlOptions,
-) -> (io::Result<Messages>, Option<ValuePaths>) {
-    if !archive.report.spec.workload_properties().propagates {
-        return (archive.messages(&options.window), None);
-    }
-
-    let is_small = fs::metadata(archive.directory.join("messages.jsonl"))
-        .is_ok_and(|file| file.len() < MIN_PARALLEL_JOURNAL_BYTES);
-    if is_small {
-        let messages = archive.messages(&options.window);
-        let paths = ValuePaths::read(archive, operations, options.journal_bytes);
-        return (messages, Some(paths));
-    }
-
-    thread::scope(|scope| {
-        let tracker = scope.spawn(|| ValuePaths::read(archive, operations, options.journal_bytes));
-        let messages = archive.messages(&options.window);
-        let paths = tracker
-            .join()
-            .unwrap_or_else(|payload| panic::resume_unwind(payload));
-        (messages, Some(paths))
-    })
 }
 
 /// Adds the time from each kafka send until a poll returned its record, if one did.

@@ -5,22 +5,18 @@
 //! which carries its own text.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io;
 
-use rustc_hash::FxHashMap;
 use swelkie_checkers::Nanos;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::text::strip_colors;
 use swelkie_protocol::{NodeId, Time};
-use swelkie_store::archive::{Archive, Messages, Operations, Role, Window};
+use swelkie_store::archive::{Archive, Role, Tables, Window};
 use swelkie_store::report::Report;
-use swelkie_store::timeline::{
-    Activity, Event, EventKind, EventType, Fault, Message, Operation, ProcessEvent,
-};
+use swelkie_store::timeline::{Activity, Event, EventKind, EventType, Fault, ProcessEvent};
 
 use super::HtmlOptions;
 use super::columns::Columns;
-use super::index::{Endpoints, RowIndex};
+use super::index::Endpoints;
 use super::operations::truncate;
 use crate::show::timeline;
 
@@ -103,23 +99,20 @@ pub(super) struct OmittedLogs {
 }
 
 impl Events {
-    /// Reads the timeline of a run. Messages without a row in `messages` are skipped, and so are
-    /// log lines outside the window. Faults, starts and exits are always included, because they
+    /// Reads the timeline of a run, and the tables that its steps refer to. Messages and log lines
+    /// outside the window are skipped. Faults, starts and exits are always included, because they
     /// determine the state of the nodes within the window.
-    pub(super) fn read(
-        archive: &Archive,
-        messages: &Messages,
-        operations: &Operations,
-        options: &HtmlOptions,
-    ) -> io::Result<Events> {
-        let mut reader = EventReader::new(&archive.report, messages, operations, options);
-        for event in archive.timeline()? {
-            reader.on_event(event?);
-        }
-        Ok(Events {
-            excerpts: timeline::excerpts(archive, operations)?,
+    pub(super) fn read(archive: &Archive, options: &HtmlOptions) -> (Events, Tables) {
+        let mut reader = EventReader::new(&archive.report, options);
+        let tables = archive.tables(&options.window, &mut |event, row| {
+            reader.on_event(event, row)
+        });
+        let events = Events {
+            // Ignore an unreadable file here, because `tables` has the same error.
+            excerpts: timeline::excerpts(archive, &tables.operations).unwrap_or_default(),
             ..reader.finish()
-        })
+        };
+        (events, tables)
     }
 
     /// Adds the order of all events, and the contents of the notes.
@@ -253,22 +246,8 @@ impl LogBuffer {
     }
 }
 
-/// The state of a message, according to the events that have been read so far.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Progress {
-    Unsent,
-    InFlight,
-    Arrived,
-}
-
 struct EventReader<'a> {
     report: &'a Report,
-    messages: &'a Messages,
-    rows: RowIndex<'a>,
-    /// The progress of the message in each row.
-    progress: Vec<Progress>,
-    /// The index in the report of each `op` of the history.
-    operations: FxHashMap<usize, u32>,
     window: Window,
     /// The number of events that have been read.
     sequence: usize,
@@ -277,19 +256,9 @@ struct EventReader<'a> {
 }
 
 impl<'a> EventReader<'a> {
-    fn new(
-        report: &'a Report,
-        messages: &'a Messages,
-        operations: &Operations,
-        options: &HtmlOptions,
-    ) -> EventReader<'a> {
-        let ops = operations.all.iter().map(|operation| operation.op);
+    fn new(report: &'a Report, options: &HtmlOptions) -> EventReader<'a> {
         EventReader {
             report,
-            messages,
-            rows: RowIndex::new(&messages.rows),
-            progress: vec![Progress::Unsent; messages.rows.len()],
-            operations: ops.zip(0..).collect(),
             window: options.window,
             sequence: 0,
             logs: LogBuffer {
@@ -302,16 +271,17 @@ impl<'a> EventReader<'a> {
         }
     }
 
-    fn on_event(&mut self, event: Event) {
+    fn on_event(&mut self, event: Event, row: Option<u32>) {
         let time = event.time.nanos();
         match event.kind {
-            EventKind::Send(message) | EventKind::Duplicate { message, .. } => {
-                self.on_send(time, &message);
+            EventKind::Send(_) | EventKind::Duplicate { .. } => self.push_step(StepKind::Send, row),
+            EventKind::Deliver(_) | EventKind::Drop { .. } => {
+                self.push_step(StepKind::Arrival, row)
             }
-            EventKind::Deliver(message) | EventKind::Drop { message, .. } => {
-                self.on_arrival(&message);
+            EventKind::Operation(operation) if operation.kind == EventType::Invoke => {
+                self.push_step(StepKind::Invocation, row);
             }
-            EventKind::Operation(operation) => self.on_operation(&operation),
+            EventKind::Operation(_) => self.push_step(StepKind::Completion, row),
             EventKind::Fault(fault) => self.on_fault(time, &fault),
             EventKind::Process(process) => self.on_process(time, process),
             EventKind::Omit(omitted) => {
@@ -321,44 +291,6 @@ impl<'a> EventReader<'a> {
             }
         }
         self.sequence += 1;
-    }
-
-    /// Returns the first row of `message` that has this progress. The journal does not tell the
-    /// copies of a message apart, so they are sent and arrive in the order of their rows.
-    fn find_row(&self, message: &Message, progress: Progress) -> Option<usize> {
-        self.rows
-            .rows_for(message.id)
-            .find(|&row| self.progress[row] == progress)
-    }
-
-    fn on_send(&mut self, time: Nanos, message: &Message) {
-        if let Some(row) = self.find_row(message, Progress::Unsent)
-            && self.messages.rows[row].sent == time
-        {
-            self.progress[row] = Progress::InFlight;
-            self.push_step(StepKind::Send, row as u32);
-        }
-    }
-
-    fn on_arrival(&mut self, message: &Message) {
-        // Skip the arrival if the message's row does not have it. A run that is in progress may
-        // have recorded the arrival after the rows were read.
-        if let Some(row) = self.find_row(message, Progress::InFlight)
-            && self.messages.rows[row].completed.is_some()
-        {
-            self.progress[row] = Progress::Arrived;
-            self.push_step(StepKind::Arrival, row as u32);
-        }
-    }
-
-    fn on_operation(&mut self, operation: &Operation) {
-        let kind = match operation.kind {
-            EventType::Invoke => StepKind::Invocation,
-            EventType::Ok | EventType::Fail | EventType::Info => StepKind::Completion,
-        };
-        if let Some(&index) = self.operations.get(&operation.op) {
-            self.push_step(kind, index);
-        }
     }
 
     fn on_fault(&mut self, time: Nanos, fault: &Fault) {
@@ -399,7 +331,10 @@ impl<'a> EventReader<'a> {
         }
     }
 
-    fn push_step(&mut self, kind: StepKind, subject: u32) {
+    fn push_step(&mut self, kind: StepKind, row: Option<u32>) {
+        let Some(subject) = row else {
+            return;
+        };
         self.events.steps.push(Step {
             kind,
             sequence: self.sequence,

@@ -65,7 +65,7 @@ impl Default for HtmlOptions {
             body_bytes: 24 << 20,
             value_bytes: 16 << 20,
             log_bytes: 16 << 20,
-            journal_bytes: swelkie_analysis::propagation::DEFAULT_LIMIT,
+            journal_bytes: 1 << 30,
         }
     }
 }

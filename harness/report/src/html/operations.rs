@@ -1,7 +1,5 @@
 //! Encodes the client operations of a run as columns.
 
-use std::borrow::Cow;
-
 use rustc_hash::FxHashMap;
 use swelkie_protocol::text::grouped;
 use swelkie_store::archive::{Completion, Operations, Role, StoredOperation};
@@ -33,32 +31,43 @@ impl ValueBudget {
         }
     }
 
-    /// Charges `text` to the budget and returns it, truncated if it is too long.
-    fn fit<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
-        let max_bytes = if self.remaining > 0 {
+    /// Returns the length to which the next value is truncated.
+    fn max_bytes(&self) -> usize {
+        if self.remaining > 0 {
             MAX_VALUE_BYTES
         } else {
             OVER_BUDGET_BYTES
-        };
-        if text.len() <= max_bytes {
-            self.remaining = self.remaining.saturating_sub(text.len());
-            return Cow::Borrowed(text);
         }
+    }
 
-        self.truncated += 1;
-        let kept = truncate(text, max_bytes);
+    /// Charges `text` to the budget and returns it, truncated if it is too long.
+    fn fit(&mut self, text: &str) -> String {
+        self.charge(prefix(text, self.max_bytes()).to_owned(), text.len())
+    }
+
+    /// Charges and returns the part that is `kept` of a value of `len` bytes.
+    fn charge(&mut self, mut kept: String, len: usize) -> String {
+        if kept.len() < len {
+            self.truncated += 1;
+            kept = mark_truncated(&kept, len);
+        }
         self.remaining = self.remaining.saturating_sub(kept.len());
-        Cow::Owned(kept)
+        kept
     }
 }
 
 /// Truncates `text` to at most `max_bytes` bytes and appends its original length.
 pub(super) fn truncate(text: &str, max_bytes: usize) -> String {
-    let end = (0..=max_bytes)
-        .rev()
-        .find(|&index| text.is_char_boundary(index))
-        .unwrap_or_default();
-    format!("{}… ({} bytes)", &text[..end], grouped(text.len() as u64))
+    mark_truncated(prefix(text, max_bytes), text.len())
+}
+
+fn prefix(text: &str, max_bytes: usize) -> &str {
+    let end = (0..=max_bytes.min(text.len())).rfind(|&index| text.is_char_boundary(index));
+    &text[..end.unwrap_or_default()]
+}
+
+fn mark_truncated(kept: &str, len: usize) -> String {
+    format!("{kept}… ({} bytes)", grouped(len as u64))
 }
 
 /// Adds one column for each field of an operation. Returns the function names that the
@@ -127,22 +136,24 @@ fn add_texts(columns: &mut Columns, operations: &Operations, budget: &mut ValueB
     let all = &operations.all;
 
     // Inputs get the budget first, because they are short, whereas the results of reads are long.
-    let inputs = all
-        .iter()
-        .map(|operation| budget.fit(operations.input(operation)));
+    let inputs = all.iter().map(|operation| budget.fit(&operation.input));
     columns.add_strings("operation.input", inputs);
 
     let outputs = all.iter().map(|operation| match operation.completion {
-        Completion::Ok => budget.fit(operations.output(operation)),
+        Completion::Ok => {
+            // Show a result that can no longer be read as truncated.
+            let kept = operations.output_prefix(operation, budget.max_bytes());
+            budget.charge(kept.unwrap_or_default(), operation.output_len)
+        }
         // Store no output for an unsuccessful operation, because its completion only repeats its
         // input.
-        _ => Cow::Borrowed(""),
+        _ => String::new(),
     });
     columns.add_strings("operation.output", outputs);
 
     let errors = all
         .iter()
-        .map(|operation| budget.fit(&error_text(operation)).into_owned());
+        .map(|operation| budget.fit(&error_text(operation)));
     columns.add_strings("operation.error", errors);
 }
 

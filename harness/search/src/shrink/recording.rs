@@ -80,7 +80,7 @@ impl Recording {
                 && let Some(at) = self.schedule_time(operation.invoked)
                 && let Some(node) = nodes.iter().position(|node| *node == operation.node)
             {
-                let input = self.operations.input(operation);
+                let input = operation.input.as_str();
                 listed.push(ScheduledOperation {
                     at,
                     node,

@@ -1,5 +1,7 @@
 //! Reads the starts and ends of faults from `history.jsonl`.
 
+use std::io::{self, BufRead};
+
 use swelkie_engine::journal::HistoryRecord;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::Time;
@@ -18,10 +20,11 @@ pub struct StartedFault {
 }
 
 /// Returns the faults that the nemesis started.
-pub(super) fn from_history(history: &[u8]) -> Vec<StartedFault> {
+pub(super) fn from_history(history: impl BufRead) -> io::Result<Vec<StartedFault>> {
     let mut faults: Vec<StartedFault> = Vec::new();
-    for line in history.split(|&byte| byte == b'\n') {
-        let Some(HistoryRecord::Fault(event)) = HistoryRecord::parse(line) else {
+    for line in history.split(b'\n') {
+        let line = line?;
+        let Some(HistoryRecord::Fault(event)) = HistoryRecord::parse(&line) else {
             continue;
         };
         match event.edge {
@@ -38,7 +41,7 @@ pub(super) fn from_history(history: &[u8]) -> Vec<StartedFault> {
             }
         }
     }
-    faults
+    Ok(faults)
 }
 
 #[cfg(test)]
@@ -52,7 +55,7 @@ mod tests {
 {"time":20,"process":"nemesis","type":"info","f":"begin","value":"partition n0 | n1","fault":"partition-1"}
 {"time":30,"process":"nemesis","type":"info","f":"end","value":"kill n0","fault":"kill-1"}
 {"time":40,"process":"nemesis","ty"#;
-        let faults = from_history(history);
+        let faults = from_history(&history[..]).unwrap();
         let actual: Vec<_> = faults
             .iter()
             .map(|fault| (&*fault.name, &*fault.summary, fault.end.map(|time| time.0)))

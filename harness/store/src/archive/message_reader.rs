@@ -1,37 +1,12 @@
 //! Builds the table of a run's messages from the records of its journal.
 
-use std::fs::File;
-use std::io::{self, BufReader};
-
 use rustc_hash::FxHashMap;
 use swelkie_checkers::Nanos;
-use swelkie_engine::{DropReason, Omitted, services};
-use swelkie_protocol::{Header, NodeId};
+use swelkie_engine::{Omitted, services};
+use swelkie_protocol::NodeId;
 
 use super::messages::{MessageOutcome, Messages, NONE, Role, Row, Window};
-use crate::journal::{self, Observer, SentMessage, Stamp};
-use crate::layout::READ_BUFFER_SIZE;
-
-impl Messages {
-    /// Returns the empty table of a run that recorded no messages.
-    pub(super) fn empty(nodes: &[String]) -> Messages {
-        MessageReader::new(nodes, Window::ALL).messages
-    }
-
-    /// Reads the messages within `window` from a journal file.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read.
-    pub fn read(file: File, nodes: &[String], window: &Window) -> io::Result<Messages> {
-        let mut reader = MessageReader::new(nodes, *window);
-        let source = BufReader::with_capacity(READ_BUFFER_SIZE, file.try_clone()?);
-        let pass = journal::read(source, &mut reader)?;
-
-        reader.messages.omissions.lines = pass.malformed_lines + u64::from(pass.is_truncated);
-        reader.messages.file = Some(file);
-        Ok(reader.messages)
-    }
-}
+use crate::timeline::{EventKind, Message, StoredEvent};
 
 /// A string interner that assigns indices in order of appearance.
 #[derive(Default)]
@@ -58,8 +33,8 @@ struct RequestKey {
     msg_id: u64,
 }
 
-struct MessageReader {
-    messages: Messages,
+pub(super) struct MessageReader {
+    pub messages: Messages,
     window: Window,
     /// `true` once a message has fallen outside the end of the window.
     is_past_window: bool,
@@ -67,14 +42,14 @@ struct MessageReader {
     kinds: NameTable,
     reasons: NameTable,
     faults: NameTable,
-    /// The number of rows that await their delivery or drop.
-    incomplete: usize,
+    /// By message id, the rows of the copies in flight, with the original before its duplicates.
+    in_flight: FxHashMap<u64, Vec<u32>>,
     /// The row of each request.
     requests: FxHashMap<RequestKey, u32>,
 }
 
 impl MessageReader {
-    fn new(nodes: &[String], window: Window) -> MessageReader {
+    pub(super) fn new(nodes: &[String], window: Window) -> MessageReader {
         let mut messages = Messages::default();
         let mut endpoints = NameTable::default();
         for node in nodes {
@@ -89,7 +64,7 @@ impl MessageReader {
             kinds: NameTable::default(),
             reasons: NameTable::default(),
             faults: NameTable::default(),
-            incomplete: 0,
+            in_flight: FxHashMap::default(),
             requests: FxHashMap::default(),
         }
     }
@@ -111,8 +86,8 @@ impl MessageReader {
 
     /// Returns the row of the request that the message in `row` replies to, and remembers the
     /// message if it can be replied to itself.
-    fn link_to_request(&mut self, header: &Header, src: u32, dest: u32, row: u32) -> Option<u32> {
-        let request = header.in_reply_to().and_then(|msg_id| {
+    fn link_to_request(&mut self, message: &Message, src: u32, dest: u32, row: u32) -> Option<u32> {
+        let request = message.in_reply_to.and_then(|msg_id| {
             let key = RequestKey {
                 src: dest,
                 dest: src,
@@ -120,18 +95,24 @@ impl MessageReader {
             };
             self.requests.get(&key).copied()
         });
-        if let Some(msg_id) = header.msg_id.and_then(|json| json.get().parse().ok()) {
+        if let Some(msg_id) = message.msg_id {
             self.requests.insert(RequestKey { src, dest, msg_id }, row);
         }
         request
     }
 
-    fn complete(&mut self, at: Stamp, rows: &mut Vec<u32>, outcome: MessageOutcome) {
+    fn complete(&mut self, time: Nanos, id: u64, outcome: MessageOutcome) -> Option<u32> {
         // The journal does not say which copy of a message arrived, so complete the oldest row.
-        let row = &mut self.messages.rows[rows.remove(0) as usize];
-        row.completed = Some(at.time);
+        let rows = self.in_flight.get_mut(&id)?;
+        let index = rows.remove(0);
+        if rows.is_empty() {
+            self.in_flight.remove(&id);
+        }
+
+        let row = &mut self.messages.rows[index as usize];
+        row.completed = Some(time);
         row.outcome = outcome;
-        self.incomplete -= 1;
+        Some(index)
     }
 
     fn intern_endpoint(&mut self, name: &str) -> u32 {
@@ -141,86 +122,87 @@ impl MessageReader {
         }
         index
     }
-}
 
-impl Observer for MessageReader {
-    /// The rows of the copies in flight, with the original before its duplicates.
-    type Message = Vec<u32>;
+    /// Updates the table with the next event of the run. Returns the row that the event is about.
+    pub(super) fn add(&mut self, stored: &StoredEvent) -> Option<u32> {
+        let time = stored.event.time.nanos();
+        match &stored.event.kind {
+            EventKind::Send(message) => self.add_send(time, message, stored.offset),
+            EventKind::Duplicate { message, .. } => {
+                let copies = self.in_flight.get_mut(&message.id)?;
+                let rows = &mut self.messages.rows;
+                let row = rows.len() as u32;
+                rows.push(Row {
+                    sent: time,
+                    is_duplicate: true,
+                    ..rows[copies[0] as usize]
+                });
+                copies.push(row);
+                Some(row)
+            }
+            EventKind::Deliver(message) => {
+                self.complete(time, message.id, MessageOutcome::Delivered)
+            }
+            EventKind::Drop {
+                message,
+                reason,
+                fault,
+            } if self.in_flight.contains_key(&message.id) => {
+                let messages = &mut self.messages;
+                let reason = self.reasons.intern(reason.as_str(), &mut messages.reasons);
+                let fault = fault
+                    .as_ref()
+                    .map_or(NONE, |name| self.faults.intern(name, &mut messages.faults));
+                self.complete(time, message.id, MessageOutcome::Dropped { reason, fault })
+            }
+            // Omitted bodies need no entry here, because each row shows whether it has a body.
+            &EventKind::Omit(omitted) if omitted != Omitted::Bodies => {
+                self.messages.omissions.messages = Some((time, omitted));
+                None
+            }
+            _ => None,
+        }
+    }
 
     /// Adds a row for a message. The row has the offset of the body within the journal, not a copy.
-    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<Vec<u32>> {
-        if !self.admit(at.time) {
+    fn add_send(
+        &mut self,
+        time: Nanos,
+        message: &Message,
+        body_offset: Option<u64>,
+    ) -> Option<u32> {
+        if !self.admit(time) {
             return None;
         }
         let row = self.messages.rows.len() as u32;
         let src = self.intern_endpoint(&message.src);
         let dest = self.intern_endpoint(&message.dest);
+        let kind = message.kind.as_deref().unwrap_or_default();
+        let request = self.link_to_request(message, src, dest, row);
 
-        let header = message.body.and_then(parse_header);
-        let kind = header.as_ref().map_or("", |header| &header.kind);
-        let request = match &header {
-            Some(header) => self.link_to_request(header, src, dest, row),
-            None => None,
-        };
-
-        let size = message.body.map_or(0, |body| body.len() as u32);
         self.messages.omissions.bodies += u64::from(message.body.is_none());
         self.messages.rows.push(Row {
-            id: at.id,
-            sent: at.time,
+            id: message.id,
+            sent: time,
             completed: None,
             src,
             dest,
             kind: self.kinds.intern(kind, &mut self.messages.kinds),
             outcome: MessageOutcome::InFlight,
             request: request.unwrap_or(NONE),
-            size,
-            wire_size: message
-                .segment()
-                .map_or(size, |segment| segment.bytes as u32),
+            size: message.body.as_ref().map_or(0, |body| body.len() as u32),
+            wire_size: message.size as u32,
             is_duplicate: false,
-            body_offset: at.body_offset,
+            body_offset,
         });
-        self.incomplete += 1;
-        Some(vec![row])
+        self.in_flight.insert(message.id, vec![row]);
+        Some(row)
     }
 
-    fn on_duplicate(&mut self, at: Stamp, rows: &mut Vec<u32>, _: Option<&str>) {
-        let original = self.messages.rows[rows[0] as usize];
-        rows.push(self.messages.rows.len() as u32);
-        self.messages.rows.push(Row {
-            sent: at.time,
-            is_duplicate: true,
-            ..original
-        });
-        self.incomplete += 1;
+    /// Returns `true` if the rest of the journal cannot change the rows.
+    pub(super) fn is_done(&self) -> bool {
+        self.is_past_window && self.in_flight.is_empty()
     }
-
-    fn on_deliver(&mut self, at: Stamp, rows: &mut Vec<u32>) {
-        self.complete(at, rows, MessageOutcome::Delivered);
-    }
-
-    fn on_drop(&mut self, at: Stamp, rows: &mut Vec<u32>, reason: DropReason, fault: Option<&str>) {
-        let messages = &mut self.messages;
-        let reason = self.reasons.intern(reason.as_str(), &mut messages.reasons);
-        let fault = fault.map_or(NONE, |name| self.faults.intern(name, &mut messages.faults));
-        self.complete(at, rows, MessageOutcome::Dropped { reason, fault });
-    }
-
-    fn on_omit(&mut self, time: Nanos, omitted: Omitted) {
-        // Omitted bodies need no entry here, because each row shows whether it has a body.
-        if omitted != Omitted::Bodies {
-            self.messages.omissions.messages = Some((time, omitted));
-        }
-    }
-
-    fn is_done(&self) -> bool {
-        self.is_past_window && self.incomplete == 0
-    }
-}
-
-fn parse_header(body: &[u8]) -> Option<Header<'_>> {
-    serde_json::from_str(str::from_utf8(body).ok()?).ok()
 }
 
 /// Returns the role of an endpoint that is not a node.

@@ -107,8 +107,8 @@ pub struct Row {
     pub request: u32,
     /// The size of the body in bytes, or 0 if the body was not recorded.
     pub size: u32,
-    /// The size of the transmitted data in bytes. For a JSON message, this equals `size`. For a TCP
-    /// segment or a UDP datagram, it differs, because the body only describes the data.
+    /// The size of the transmitted data in bytes. It differs from `size` if the body was not
+    /// recorded, or if the body only describes the data of a TCP segment or a UDP datagram.
     pub wire_size: u32,
     /// `true` if a fault created this message by duplicating another.
     pub is_duplicate: bool,
@@ -145,7 +145,7 @@ pub enum MessageOutcome {
 pub struct Omissions {
     /// The send time of the first message that was skipped because of [`Window::limit`].
     pub since: Option<Nanos>,
-    /// The number of messages that were recorded without a body because the journal was full.
+    /// The number of messages that were recorded without a body, to save space.
     pub bodies: u64,
     /// The time from which the journal omits some or all messages, and what it omits.
     pub messages: Option<(Nanos, Omitted)>,

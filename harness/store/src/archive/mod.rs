@@ -5,6 +5,7 @@
 //!   history.jsonl  ─► Archive::operations   client operations
 //!   messages.jsonl ─► Archive::messages     one row per message
 //!   all *.jsonl    ─► Archive::timeline     every event, in order
+//!   all *.jsonl    ─► Archive::tables       the last three, in one pass
 //! ```
 //!
 //! A run that is in progress or was killed can be read too. A truncated last line is skipped, and
@@ -30,7 +31,8 @@ use crate::ExitStatus;
 use crate::layout::{EVENTS, HISTORY, MESSAGES, READ_BUFFER_SIZE, RESULTS};
 use crate::regular_file;
 use crate::report::{ParseError, Report};
-use crate::timeline::Timeline;
+use crate::timeline::{Event, EventKind, Timeline};
+use message_reader::MessageReader;
 
 pub use bodies::Bodies;
 pub use faults::StartedFault;
@@ -50,6 +52,23 @@ pub struct Archive {
     pub report: Report,
     /// The state of the run when it was opened.
     pub state: RunState,
+}
+
+/// The operations and the messages of a run.
+#[derive(Debug)]
+pub struct Tables {
+    /// The client operations.
+    pub operations: Operations,
+    /// The messages within the requested window.
+    pub messages: Messages,
+    /// An error for each file that could not be read to its end.
+    pub errors: Vec<io::Error>,
+}
+
+impl Tables {
+    fn require_complete(mut self) -> io::Result<Tables> {
+        self.errors.pop().map_or(Ok(self), Err)
+    }
 }
 
 /// An error from [`Archive::open`].
@@ -127,7 +146,10 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn faults(&self) -> io::Result<Vec<StartedFault>> {
-        Ok(faults::from_history(&self.history_text()?))
+        match self.history_file() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            file => faults::from_history(BufReader::new(file?)),
+        }
     }
 
     /// Reads the client operations. The result is empty if the run kept no history.
@@ -135,15 +157,8 @@ impl Archive {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn operations(&self) -> io::Result<Operations> {
-        Ok(Operations::read(self.history_text()?))
-    }
-
-    /// Returns the contents of `history.jsonl`, which are empty if the run kept no history.
-    fn history_text(&self) -> io::Result<Vec<u8>> {
-        match regular_file::read(&self.directory.join(HISTORY)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            result => result,
-        }
+        let tables = self.read_tables(&[HISTORY], &Window::ALL, &mut |_, _| ());
+        Ok(tables.require_complete()?.operations)
     }
 
     /// Reads the messages within `window`. The result is empty if the run kept no journal.
@@ -151,11 +166,54 @@ impl Archive {
     /// # Errors
     /// Returns an error if the journal cannot be read.
     pub fn messages(&self, window: &Window) -> io::Result<Messages> {
-        let nodes = self.report.nodes();
-        match regular_file::open(&self.directory.join(MESSAGES)) {
-            Ok(file) => Messages::read(file, nodes, window),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Messages::empty(nodes)),
-            Err(error) => Err(error),
+        let tables = self.read_tables(&[MESSAGES], window, &mut |_, _| ());
+        Ok(tables.require_complete()?.messages)
+    }
+
+    /// Reads the operations, and the messages within `window`. Meanwhile, passes each event of the
+    /// [timeline](Archive::timeline) to `visit`, with the row of its operation or message, if any.
+    pub fn tables(&self, window: &Window, visit: &mut dyn FnMut(Event, Option<u32>)) -> Tables {
+        self.read_tables(&[HISTORY, MESSAGES, EVENTS], window, visit)
+    }
+
+    fn read_tables(
+        &self,
+        files: &[&str],
+        window: &Window,
+        visit: &mut dyn FnMut(Event, Option<u32>),
+    ) -> Tables {
+        let mut timeline = Timeline::open(&self.directory, files);
+        let mut operations = Operations::default();
+        let mut reader = MessageReader::new(self.report.nodes(), *window);
+        let mut errors = Vec::new();
+
+        let needs_only_messages = files == [MESSAGES];
+        while !(needs_only_messages && reader.is_done()) {
+            match timeline.read() {
+                Ok(Some(stored)) => {
+                    let row = match (&stored.event.kind, stored.offset) {
+                        (EventKind::Operation(event), Some(offset)) => {
+                            operations.add(stored.event.time.nanos(), event, offset)
+                        }
+                        _ => reader.add(&stored),
+                    };
+                    visit(stored.event, row);
+                }
+                Ok(None) => break,
+                Err(error) => errors.push(error),
+            }
+        }
+
+        let mut messages = reader.messages;
+        let (in_history, in_journal) = timeline.malformed_lines();
+        operations.malformed_lines += in_history;
+        messages.omissions.lines = in_journal;
+        operations.file = self.history_file().ok();
+        messages.file = regular_file::open(&self.directory.join(MESSAGES)).ok();
+        Tables {
+            operations,
+            messages,
+            errors,
         }
     }
 
@@ -174,11 +232,9 @@ impl Archive {
     }
 
     /// Opens the run's records as one ordered stream. Files that the run did not keep count as empty.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be opened.
-    pub fn timeline(&self) -> io::Result<Timeline> {
-        Timeline::open(&self.directory)
+    #[must_use]
+    pub fn timeline(&self) -> Timeline {
+        Timeline::open(&self.directory, &[HISTORY, MESSAGES, EVENTS])
     }
 
     /// Opens the message journal, for [streaming](crate::journal).

@@ -1,24 +1,30 @@
 //! The client operations of a run, read from `history.jsonl`.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
 
 use swelkie_checkers::Nanos;
-use swelkie_engine::journal::{EventType, HistoryRecord, OperationEvent};
 
-/// The client operations of a run.
-#[derive(Clone, Debug, Default)]
+use crate::timeline::{EventType, Operation};
+
+/// The client operations of a run. Their results stay in the file and are read on demand, because
+/// the reads of a long run can take gigabytes.
+#[derive(Debug, Default)]
 pub struct Operations {
     /// The operations, in invocation order.
     pub all: Vec<StoredOperation>,
     /// The number of malformed lines, including a truncated last line.
     pub malformed_lines: u64,
-    text: Vec<u8>,
+    pub(super) file: Option<File>,
+    /// For each operation index, the position in `all`.
+    positions: BTreeMap<usize, usize>,
 }
 
 /// An invocation and its completion.
 ///
-/// [`Operations::input`] and [`Operations::output`] return its argument and result.
+/// [`Operations::output`] returns its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredOperation {
     /// The operation's index, which is the `op` field of both of its events.
@@ -44,43 +50,45 @@ pub struct StoredOperation {
     pub progress: bool,
     /// The kind and description of the error, if the operation did not succeed.
     pub error: Option<(String, String)>,
-    /// The byte range of the argument in the history.
-    input: Range<usize>,
-    /// The byte range of the result in the history.
-    output: Range<usize>,
+    /// The argument, as JSON text.
+    pub input: String,
+    /// The length of the result in bytes.
+    pub output_len: usize,
+    /// The byte offset of the result in the history.
+    output_offset: u64,
 }
 
 impl StoredOperation {
-    fn invoke(event: OperationEvent, input: Range<usize>) -> StoredOperation {
+    fn invoke(time: Nanos, event: &Operation) -> StoredOperation {
         StoredOperation {
             op: event.op,
             process: event.process,
-            f: event.f.into_owned(),
-            node: event.node.into_owned(),
-            client: event.client.into_owned(),
-            invoked: event.time,
+            f: event.f.clone(),
+            node: event.node.clone(),
+            client: event.client.clone(),
+            invoked: time,
             completed: None,
             completion: Completion::Pending,
             recovery: event.recovery,
             progress: event.progress,
             error: None,
-            input,
-            output: 0..0,
+            input: event.value.clone(),
+            output_len: 0,
+            output_offset: 0,
         }
     }
 
-    fn complete(&mut self, event: OperationEvent, output: Range<usize>) {
-        self.completed = Some(event.time);
+    fn complete(&mut self, time: Nanos, event: &Operation, offset: u64) {
+        self.completed = Some(time);
         self.completion = match event.kind {
             EventType::Ok => Completion::Ok,
             EventType::Fail => Completion::Fail,
             // A second invocation leaves the outcome unknown.
             EventType::Info | EventType::Invoke => Completion::Info,
         };
-        self.error = event
-            .error
-            .map(|(kind, text)| (kind.into_owned(), text.into_owned()));
-        self.output = output;
+        self.error.clone_from(&event.error);
+        self.output_len = event.value.len();
+        self.output_offset = offset;
     }
 }
 
@@ -111,64 +119,48 @@ impl Completion {
 }
 
 impl Operations {
-    /// Parses the contents of `history.jsonl`. Malformed lines are counted and skipped.
-    #[must_use]
-    pub(super) fn read(text: Vec<u8>) -> Operations {
-        let mut all: Vec<StoredOperation> = Vec::new();
-        let mut malformed_lines = 0;
-        // For each operation index, the position in `all`.
-        let mut positions: BTreeMap<usize, usize> = BTreeMap::new();
-
-        for line in text.split_inclusive(|&byte| byte == b'\n') {
-            let event = match HistoryRecord::parse(line) {
-                Some(HistoryRecord::Operation(event)) => event,
-                Some(HistoryRecord::Fault(_)) => continue,
-                None => {
-                    malformed_lines += 1;
-                    continue;
-                }
-            };
-
-            let value = subslice_range(&text, event.value);
-            if let Some(&position) = positions.get(&event.op) {
-                all[position].complete(event, value);
-            } else if event.kind == EventType::Invoke {
-                positions.insert(event.op, all.len());
-                all.push(StoredOperation::invoke(event, value));
-            } else {
-                // The event completes an operation that was never invoked.
-                malformed_lines += 1;
-            }
+    /// Adds the next event of the history, whose value is at `offset` in the file. Returns the
+    /// position of its operation, or `None` if it completes an operation that was never invoked.
+    pub(super) fn add(&mut self, time: Nanos, event: &Operation, offset: u64) -> Option<u32> {
+        if let Some(&position) = self.positions.get(&event.op) {
+            self.all[position].complete(time, event, offset);
+            return Some(position as u32);
+        }
+        if event.kind != EventType::Invoke {
+            self.malformed_lines += 1;
+            return None;
         }
 
-        Operations {
-            all,
-            malformed_lines,
-            text,
-        }
+        let position = self.all.len();
+        self.positions.insert(event.op, position);
+        self.all.push(StoredOperation::invoke(time, event));
+        Some(position as u32)
     }
 
-    /// Returns the argument of an operation as JSON text.
-    #[must_use]
-    pub fn input(&self, operation: &StoredOperation) -> &str {
-        self.slice(&operation.input)
-    }
-
-    /// Returns the result of an operation as JSON text.
+    /// Reads the result of an operation as JSON text.
     ///
     /// For a `fail` or `info` operation this is its argument. For a pending one it is empty.
-    #[must_use]
-    pub fn output(&self, operation: &StoredOperation) -> &str {
-        self.slice(&operation.output)
+    ///
+    /// # Errors
+    /// Returns an error if the history cannot be read.
+    pub fn output(&self, operation: &StoredOperation) -> io::Result<String> {
+        self.output_prefix(operation, usize::MAX)
     }
 
-    fn slice(&self, range: &Range<usize>) -> &str {
-        std::str::from_utf8(&self.text[range.clone()]).expect("JSON text is UTF-8")
-    }
-}
+    /// Like [`Operations::output`], but returns only the characters within the first `max_bytes`.
+    ///
+    /// # Errors
+    /// Returns an error if the history cannot be read.
+    pub fn output_prefix(
+        &self,
+        operation: &StoredOperation,
+        max_bytes: usize,
+    ) -> io::Result<String> {
+        let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        let mut bytes = vec![0; operation.output_len.min(max_bytes)];
+        file.read_exact_at(&mut bytes, operation.output_offset)?;
 
-/// Returns the byte range of `slice`, which must point into `text`.
-fn subslice_range(text: &[u8], slice: &str) -> Range<usize> {
-    let offset = slice.as_ptr() as usize - text.as_ptr() as usize;
-    offset..offset + slice.len()
+        let text = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+        Ok(text.to_owned())
+    }
 }

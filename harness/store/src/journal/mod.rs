@@ -61,7 +61,7 @@ impl<R: BufRead> Lines<R> {
 
 impl Line<'_> {
     /// Returns the offset in the journal of `part`, which must be a slice of this line.
-    fn offset_of(&self, part: &[u8]) -> u64 {
+    pub(crate) fn offset_of(&self, part: &[u8]) -> u64 {
         self.offset + (part.as_ptr().addr() - self.text.as_ptr().addr()) as u64
     }
 

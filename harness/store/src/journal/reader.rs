@@ -71,8 +71,6 @@ pub trait Observer {
 /// A summary of one pass over a journal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pass {
-    /// The number of bytes that were read.
-    pub bytes: u64,
     /// The number of lines that are not records, apart from a truncated last line.
     pub malformed_lines: u64,
     /// The number of the first such line, starting at 1.
@@ -94,7 +92,6 @@ pub fn read(journal: impl BufRead, observer: &mut impl Observer) -> io::Result<P
         && let Some(line) = lines.read()?
     {
         number += 1;
-        pass.bytes += line.text.len() as u64;
         if reader.feed(line, observer) {
             continue;
         }
@@ -174,6 +171,7 @@ impl<M> Reader<M> {
                             claimed_src: None,
                             dest,
                             body: None,
+                            header: None,
                             size: 0,
                             is_segment: false,
                         };

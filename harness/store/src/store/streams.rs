@@ -52,7 +52,7 @@ impl Streams {
     }
 
     pub(super) fn append(&mut self, batch: &Batch) -> io::Result<()> {
-        self.check_free_space(batch.size())
+        check_free_space(&self.history, batch.size())
             .map_err(|error| self.write_error(MESSAGES, &error))?;
         self.history
             .write_all(&batch.history)
@@ -67,21 +67,6 @@ impl Streams {
 
     fn write_error(&self, name: &str, error: &io::Error) -> io::Error {
         path_error("write", &self.directory.join(name), error)
-    }
-
-    /// Returns an error unless writing `bytes` would leave the reserve free. If our records filled
-    /// the disk, a node could fail to write its own files, and would appear to be buggy.
-    fn check_free_space(&self, bytes: usize) -> io::Result<()> {
-        let disk = rustix::fs::fstatvfs(&self.history)?;
-        let size = disk.f_blocks * disk.f_frsize;
-        let free = disk.f_bavail * disk.f_frsize;
-        let reserve = DISK_RESERVE.min(size / 16);
-
-        // Some file systems report a size of zero.
-        if disk.f_blocks > 0 && free < reserve + bytes as u64 {
-            return Err(io::Error::other("the disk is full"));
-        }
-        Ok(())
     }
 
     /// Frees disk space by replacing the end of the journal with an `omit` record.
@@ -105,6 +90,24 @@ impl Streams {
         let path = self.directory.join(name);
         regular_file::open_with(File::options().read(true).write(true), &path)
     }
+}
+
+/// Checks that the disk has room for appending `bytes` to `file`. If our records filled the disk, a
+/// node could fail to write its own files, and would appear to be buggy.
+///
+/// # Errors
+/// Returns an error unless a reserve would remain free: 16 MiB, or a sixteenth of a small disk.
+pub fn check_free_space(file: &File, bytes: usize) -> io::Result<()> {
+    let disk = rustix::fs::fstatvfs(file)?;
+    let size = disk.f_blocks * disk.f_frsize;
+    let free = disk.f_bavail * disk.f_frsize;
+    let reserve = DISK_RESERVE.min(size / 16);
+
+    // Some file systems report a size of zero.
+    if disk.f_blocks > 0 && free < reserve + bytes as u64 {
+        return Err(io::Error::other("the disk is full"));
+    }
+    Ok(())
 }
 
 /// Removes the last lines of a file, up to the reserve or half of the file. Returns the new length.

@@ -18,6 +18,7 @@ use swelkie_engine::{DropReason, Omitted};
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::Time;
 
+pub(crate) use reader::StoredEvent;
 pub use reader::Timeline;
 pub use swelkie_engine::journal::{Activity, EventType, ProcessEvent};
 
@@ -100,6 +101,10 @@ pub struct Operation {
     pub client: String,
     /// The kind and description of the error, if the operation did not succeed.
     pub error: Option<(String, String)>,
+    /// `true` for an operation of the recovery phase, which takes the final reads.
+    pub recovery: bool,
+    /// `true` for an operation that checks whether the cluster works again after the faults.
+    pub progress: bool,
 }
 
 impl From<OperationEvent<'_>> for Operation {
@@ -115,6 +120,8 @@ impl From<OperationEvent<'_>> for Operation {
             error: event
                 .error
                 .map(|(kind, text)| (kind.into_owned(), text.into_owned())),
+            recovery: event.recovery,
+            progress: event.progress,
         }
     }
 }
@@ -153,6 +160,12 @@ pub struct Message {
     pub sent: Option<Time>,
     /// The `type` of the body, if it is known.
     pub kind: Option<String>,
+    /// The `msg_id` of the body, if it is a non-negative integer.
+    pub msg_id: Option<u64>,
+    /// The `in_reply_to` of the body, if it is a non-negative integer.
+    pub in_reply_to: Option<u64>,
+    /// The size of the body or of the segment's data in bytes, or 0 if it is unknown.
+    pub size: usize,
     /// `true` for a TCP segment or a UDP datagram, whose body only describes its data.
     pub is_segment: bool,
     /// The body as JSON text, or `None` if the journal omits it.

@@ -394,6 +394,9 @@ fn network_config(network: &NetworkPlan) -> NetworkConfig {
 }
 
 fn journal_config(spec: &RunSpec) -> JournalConfig {
+    /// Replies get this fraction of the journal's limit. By default, that is 32 MiB.
+    const REPLY_LIMIT_DIVISOR: u64 = 32;
+
     // A checker or model reads the records even if the run is not stored.
     let has_records = !spec.no_store() || spec.has_own_checks();
     let logs_messages = spec.log_net_send() || spec.log_net_recv();
@@ -404,5 +407,10 @@ fn journal_config(spec: &RunSpec) -> JournalConfig {
         history: has_records,
         events: may_keep_records || spec.log_stderr(),
         body_limit: spec.journal_limit(),
+        // Keep every reply for the user's checker, which may look for it in the journal.
+        reply_limit: match spec.checker {
+            Some(_) => u64::MAX,
+            None => spec.journal_limit() / REPLY_LIMIT_DIVISOR,
+        },
     }
 }

@@ -48,8 +48,8 @@ pub fn compare(stored: &Archive, replayed: &Archive) -> io::Result<Comparison> {
         cutoff: earliest_cutoff,
         has_messages: !stored.report.spec.no_messages(),
     };
-    let mut stored_events = scope.events(stored)?;
-    let mut replayed_events = scope.events(replayed)?;
+    let mut stored_events = scope.events(stored);
+    let mut replayed_events = scope.events(replayed);
 
     let mut comparison = Comparison {
         cutoff: earliest_cutoff,
@@ -93,7 +93,7 @@ pub fn cutoff(run: &Archive) -> io::Result<Option<Time>> {
 fn end_of_records(run: &Archive) -> io::Result<Time> {
     let mut end = Time::ZERO;
     let mut last_message = Time::ZERO;
-    for event in run.timeline()? {
+    for event in run.timeline() {
         let event = event?;
         match event.kind {
             // On a full disk, this marker replaces the end of the message journal. The records are
@@ -163,11 +163,11 @@ struct Scope {
 }
 
 impl Scope {
-    fn events(self, run: &Archive) -> io::Result<impl Iterator<Item = io::Result<Event>>> {
-        Ok(run.timeline()?.filter(move |event| match event {
+    fn events(self, run: &Archive) -> impl Iterator<Item = io::Result<Event>> {
+        run.timeline().filter(move |event| match event {
             Ok(event) => self.contains(event),
             Err(_) => true,
-        }))
+        })
     }
 
     fn contains(self, event: &Event) -> bool {

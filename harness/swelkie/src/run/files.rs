@@ -148,14 +148,13 @@ impl<'a> RunFiles<'a> {
         Ok(report)
     }
 
-    /// Stores the final report, and renders the files that are derived from it. The wall time in
-    /// the report is the time on `stopwatch` after all of that.
+    /// Stores the final report, and renders the files that are derived from it, apart from the
+    /// HTML report. The wall time in the report is the time on `stopwatch` after all of that.
     pub(super) fn publish(&self, report: &mut Report, stopwatch: Instant) {
         // The verdict is stored first, so that it survives whatever happens during rendering.
         report.run.wall_s = stopwatch.elapsed().as_secs_f64();
         self.write_results(report);
 
-        // The HTML report needs the run's records.
         let has_records = !report.run.records_discarded;
         let needs_maelstrom_files = self.resolved.harness.maelstrom_files;
         if !has_records && !needs_maelstrom_files {
@@ -177,7 +176,7 @@ impl<'a> RunFiles<'a> {
         }
 
         if has_records {
-            render_report(report, &self.resolved.harness);
+            report.run.render_errors = render::junit(&archive);
         }
         if needs_maelstrom_files {
             let errors = render::maelstrom_files(&archive);
@@ -199,28 +198,30 @@ impl<'a> RunFiles<'a> {
     }
 }
 
-/// Renders `junit.xml` for a stored run, and the HTML report if `report` has a path for it. If
-/// there is an HTML report, a signal [postpones](crate::interrupt::Interrupt::render) the
-/// rendering.
-pub(crate) fn render_report(report: &mut Report, harness: &Harness) {
-    let Some(directory) = report.run.directory.clone() else {
-        return;
+/// Renders the HTML report of a stored run, if `report` has a path for it. A signal
+/// [postpones](crate::interrupt::Interrupt::render_postponed) the rendering.
+///
+/// If the rendering fails, records that in `report` and in `results.json`, and returns a warning.
+pub fn render_html(report: &mut Report, harness: &Harness) -> Vec<String> {
+    let (Some(directory), Some(_)) = (&report.run.directory, &report.run.report) else {
+        return Vec::new();
     };
-    let archive = Archive::new(directory, report.clone());
-    let needs_html = report.run.report.is_some();
-    let render = move || timed("rendering", || render::after_run(&archive, needs_html));
+    let archive = Archive::new(directory.clone(), report.clone());
+    let render = move || timed("rendering", || render::html(&archive));
 
-    report.run.render_errors = match harness.interrupt {
-        Some(interrupt) if needs_html => {
-            interrupt.render(Box::new(render)).unwrap_or_else(|error| {
-                vec![format!("failed to generate {}: {error}", render::REPORT)]
-            })
-        }
-        _ => render(),
+    let errors = match harness.interrupt {
+        Some(interrupt) => interrupt.render(Box::new(render)).unwrap_or_else(|error| {
+            vec![format!("failed to generate {}: {error}", render::REPORT)]
+        }),
+        None => render(),
     };
-    if !report.run.render_errors.is_empty() {
-        report.run.report.take_if(|path| !path.is_file());
+    if !errors.is_empty() {
+        report.run.report = None;
+        report.run.render_errors.extend_from_slice(&errors);
+        // If this fails too, as on a full disk, the stored verdict is still right.
+        _ = Store::reopen(Some(directory.clone())).write_results(report);
     }
+    errors
 }
 
 /// Creates the store of a run: on disk, buffered in memory, or disabled.

@@ -35,7 +35,7 @@ use crate::harness::Harness;
 use crate::interrupt::Completion;
 use crate::plan::{Plan, Resolved};
 
-pub(crate) use self::files::render_report;
+pub use self::files::render_html;
 
 /// The maximum number of events for which an interrupted run still renders its HTML report. A
 /// larger report would keep the user waiting, and `swelkie report` can render it later.
@@ -67,11 +67,23 @@ impl Plan {
     ///
     /// # Errors
     /// Returns an error if the harness itself fails. Records written until then remain on disk.
+    pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
+        let harness = self.resolved.harness.clone();
+        let mut report = self.run_to_verdict(watcher)?;
+        render_html(&mut report, &harness);
+        Ok(report)
+    }
+
+    /// Like [`Plan::run`], but leaves [`render_html`] to the caller, who can announce the verdict
+    /// first.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Plan::run`].
     #[expect(
         clippy::disallowed_methods,
         reason = "records the start time and wall time"
     )]
-    pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
+    pub fn run_to_verdict(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
         let Plan { config, resolved } = self;
         let resolved = Arc::new(resolved);
         let spec = &resolved.spec;
@@ -240,6 +252,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
     report.run.events = execution.events;
+    report.run.journal_bytes = Some(outcome.journal_bytes);
     report.run.was_shortened = outcome.was_shortened;
     report.run.ended_at_violation = outcome.end_reason == EndReason::SafetyViolated;
     report.run.trace = execution.trace;

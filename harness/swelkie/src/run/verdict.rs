@@ -11,7 +11,7 @@ use std::io::{self, BufRead, Read as _};
 use swelkie_analysis::causes::requests::RequestAnalysis;
 use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run};
 use swelkie_analysis::histories::read_for_model;
-use swelkie_analysis::propagation::{Propagation, Query, Selection};
+use swelkie_analysis::propagation::{MAX_JOURNAL_BYTES, Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_drivers::checker::Checker;
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
@@ -24,10 +24,6 @@ use swelkie_store::store::Store;
 use super::drive::UncheckedRun;
 use super::timed;
 use crate::plan::Resolved;
-
-/// The journal size in bytes up to which Swelkie follows how values spread from node to node.
-/// Reading this much takes about half a second.
-const MAX_JOURNAL_SIZE: u64 = 256 << 20;
 
 /// Returns the verdict of a run. `schedule` is the final content of `faults.toml`.
 pub(super) fn check(
@@ -194,8 +190,11 @@ fn read_propagation(
         services,
         builtin: spec.builtin.is_some() && !resolved.harness.tests_custom_node(spec),
         selection: Selection::Missing(verdict),
-        limit: MAX_JOURNAL_SIZE,
+        source: None,
     };
+    if outcome.journal_bytes > MAX_JOURNAL_BYTES {
+        return Ok(Propagation::too_large(&query, MAX_JOURNAL_BYTES));
+    }
     Propagation::read(&query, &|| messages_before_probes(outcome, store))
 }
 

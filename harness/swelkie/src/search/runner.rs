@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use swelkie_drivers::scratch;
 use swelkie_faults::ResolvedFaults;
-use swelkie_report::render::REPORT;
+use swelkie_report::render::{self, REPORT};
 use swelkie_report::shell::quote;
 use swelkie_search::{Rules, Runner, UnconfirmedRun};
 use swelkie_spec::{RunSpec, UsageError};
+use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 use swelkie_store::store::{self, Scratch, Store};
 use swelkie_store::{RunError, Watcher};
@@ -17,7 +18,7 @@ use swelkie_store::{RunError, Watcher};
 use crate::harness::Harness;
 use crate::inputs::StoredInputs;
 use crate::plan::Plan;
-use crate::run::render_report;
+use crate::run::render_html;
 use crate::suite::regression_test;
 
 /// The time for which a simulation waits for a seemingly lost write to appear, if the search has
@@ -70,8 +71,11 @@ impl Runner for Harness {
         store::relink(spec.store(), &directory)?;
         if !spec.no_report() {
             stored.run.report = Some(directory.join(REPORT));
-            render_report(stored, self);
+            // Write `junit.xml` again, so that it links to the HTML report.
+            stored.run.render_errors =
+                render::junit(&Archive::new(directory.clone(), stored.clone()));
             Store::reopen(Some(directory)).write_results(stored)?;
+            render_html(stored, self);
         }
         Ok(())
     }

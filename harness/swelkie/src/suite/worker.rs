@@ -18,6 +18,7 @@ use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
 use super::queue::{Deadline, Job, RunQueue};
 use super::{RunOutcome, RunResult, RunSummary, TestCase};
 use crate::plan::Plan;
+use crate::run::render_html;
 
 /// The maximum number of full reports of failed runs to keep per test, unless all reports are
 /// requested.
@@ -64,12 +65,13 @@ impl Worker<'_, '_> {
             let Some(job) = lock(self.queue).next() else {
                 return;
             };
+            let (outcome, unrendered) = self.execute(&job, sender);
             let run = RunResult {
                 test: job.test,
                 seed: job.seed,
                 repetition: job.repetition,
                 command: self.tests[job.test].command(job.seed),
-                outcome: self.execute(&job, sender),
+                outcome,
                 unlisted: 0,
             };
 
@@ -85,11 +87,19 @@ impl Worker<'_, '_> {
             if sender.send(WorkerEvent::Finished(finished)).is_err() {
                 return;
             }
+
+            // Render the HTML report only now, so that the verdict does not wait for it.
+            if let Some(mut report) = unrendered {
+                for error in render_html(&mut report, &self.tests[job.test].harness) {
+                    _ = sender.send(WorkerEvent::Line(format!("warning: {error}")));
+                }
+            }
         }
     }
 
-    /// Executes one run, converting errors and panics into an outcome.
-    fn execute(&self, job: &Job, sender: &Sender<WorkerEvent>) -> RunOutcome {
+    /// Executes one run, converting errors and panics into an outcome. Also returns the run's
+    /// report if its HTML has yet to be rendered.
+    fn execute(&self, job: &Job, sender: &Sender<WorkerEvent>) -> (RunOutcome, Option<Report>) {
         let test = &self.tests[job.test];
         let mut watcher = RunWatcher {
             cancellation: self.cancellation,
@@ -99,9 +109,14 @@ impl Worker<'_, '_> {
         watcher.send(WorkerEvent::Started(*job));
 
         let result = catch_unwind(AssertUnwindSafe(|| {
-            Plan::with_harness(&test.spec_with_seed(job.seed), &test.harness)?.run(&mut watcher)
+            Plan::with_harness(&test.spec_with_seed(job.seed), &test.harness)?
+                .run_to_verdict(&mut watcher)
         }));
-        match result {
+        let unrendered = match &result {
+            Ok(Ok(report)) if report.run.report.is_some() => Some(report.clone()),
+            _ => None,
+        };
+        let outcome = match result {
             Ok(Ok(report)) if is_canceled(&report) => self.canceled(report, job),
             Ok(Ok(report)) => RunOutcome::Completed(Box::new(self.summarize(report, job.test))),
             Ok(Err(error)) => error_outcome(&error),
@@ -109,7 +124,8 @@ impl Worker<'_, '_> {
                 reason: format!("swelkie failed: {}", panic_message(&*panic)),
                 exit_status: ExitStatus::Internal,
             },
-        }
+        };
+        (outcome, unrendered)
     }
 
     /// Returns the outcome of a canceled run.

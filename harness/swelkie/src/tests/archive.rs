@@ -135,7 +135,7 @@ fn operations_and_propagation_are_read_back() {
         .iter()
         .rfind(|operation| operation.f == "read");
     let read = read.expect("no final read");
-    assert!(operations.output(read).starts_with('[') && operations.input(read) == "null");
+    assert!(operations.output(read).unwrap().starts_with('[') && read.input == "null");
     let propagation = StoredValues::new(&archive, &operations).trace(Selection::All, 1 << 30);
     let propagation = propagation.unwrap();
     let path = propagation.path(0).expect("the value has no path");

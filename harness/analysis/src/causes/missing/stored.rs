@@ -1,5 +1,7 @@
 //! Explains why a value is missing from the final reads of a stored run.
 
+use std::io;
+
 use swelkie_checkers::set::Presence;
 use swelkie_checkers::{AnomalyKind, MissingValue, ValueId};
 use swelkie_store::report::Report;
@@ -9,20 +11,22 @@ use crate::propagation::{Propagation, StoredValues};
 
 /// Explains why `value` is missing on those of `nodes` on which the checker found it missing, in
 /// one paragraph for each cause. `propagation` must have traced the value.
-#[must_use]
+///
+/// # Errors
+/// Returns an error if the history cannot be read.
 pub fn explain_stored_value(
     mut stored: StoredValues,
     propagation: &Propagation,
     value: ValueId,
     mut nodes: Vec<usize>,
-) -> Vec<String> {
+) -> io::Result<Vec<String>> {
     let report = &stored.archive.report;
     nodes.retain(|&node| stored.whereabouts.get(value, node) == Presence::Missing);
     if nodes.is_empty() || !reads_all_live_nodes(report) {
-        return Vec::new();
+        return Ok(Vec::new());
     }
 
-    stored.load_reads();
+    stored.load_reads()?;
     for operation in &mut stored.history.operations {
         let starts = propagation.incarnations(operation.node);
         operation.incarnation = starts.partition_point(|&start| start <= operation.invoked) as u32;
@@ -33,7 +37,7 @@ pub fn explain_stored_value(
         value,
         nodes,
     };
-    explain_values(&[&missing], propagation, &stored.history, &report.faults).concat()
+    Ok(explain_values(&[&missing], propagation, &stored.history, &report.faults).concat())
 }
 
 /// Returns `true` if every node that was up at the end got a final read, so that a node without one

@@ -2,6 +2,7 @@
 
 use rustc_hash::FxHashSet;
 use swelkie_protocol::NodeId;
+pub(super) use swelkie_store::report::MessageField as Field;
 
 use crate::propagation::endpoints::EndpointKind;
 
@@ -21,13 +22,6 @@ pub(super) const NUMERIC_KEYS: &str = "{}";
 pub(super) type KeyPath = u32;
 /// The index of a message type.
 pub(super) type MessageType = u32;
-
-/// A place in which messages can hold values.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Field {
-    pub message_type: MessageType,
-    pub path: KeyPath,
-}
 
 /// The message types and key paths seen so far. The paths form a tree.
 pub(super) struct Fields {
@@ -107,14 +101,15 @@ impl Fields {
         known.unwrap_or(self.message_types.len() - 1) as MessageType
     }
 
-    /// Formats a field as `gossip.messages[]`.
-    pub(super) fn label(&self, field: Field) -> String {
-        let (message_type, _) = &self.message_types[field.message_type as usize];
-        let path = &self.paths[field.path as usize].label;
-        if path.is_empty() || path.starts_with('[') {
+    /// Formats a field as `gossip.messages[]`. Returns `None` if the field has not occurred, which
+    /// is possible if a stored journal has been damaged.
+    pub(super) fn label(&self, field: Field) -> Option<String> {
+        let (message_type, _) = self.message_types.get(field.message_type as usize)?;
+        let path = &self.paths.get(field.path as usize)?.label;
+        Some(if path.is_empty() || path.starts_with('[') {
             format!("{message_type}{path}")
         } else {
             format!("{message_type}.{path}")
-        }
+        })
     }
 }

@@ -40,6 +40,7 @@ use std::io::{self, BufRead};
 
 use swelkie_checkers::ValueId;
 use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
+use swelkie_store::report::ValueSource;
 
 use super::bodies;
 use super::endpoints::{EndpointKind, Endpoints};
@@ -56,15 +57,13 @@ const MIN_MEAN_RANK: f64 = 0.25;
 /// Rule 3 applies only once this many values have arrived.
 const MIN_VALUES_FOR_RANK_TEST: u32 = 8;
 
-/// Reads a journal to find the fields that contain values. Returns `None` if the journal has more
-/// than `limit` bytes.
+/// Reads a journal to find the fields that contain values.
 pub(super) fn infer_carriers(
     journal: impl BufRead,
-    limit: u64,
     added: &AddedValues,
     endpoints: &Endpoints,
     reads: &Appearances,
-) -> io::Result<Option<Carriers>> {
+) -> io::Result<Carriers> {
     let mut pass = InferencePass {
         added,
         endpoints,
@@ -73,9 +72,7 @@ pub(super) fn infer_carriers(
         fields: Fields::new(&endpoints.names),
         candidates: Candidates::default(),
     };
-    if journal::read(journal.take(limit.saturating_add(1)), &mut pass)?.bytes > limit {
-        return Ok(None);
-    }
+    journal::read(journal, &mut pass)?;
 
     let plausible = pass.learner.carriers();
     let digests = pass.mentions.digests(&plausible, reads);
@@ -84,16 +81,15 @@ pub(super) fn infer_carriers(
     let is_undecided = suspects.is_none();
     let suspects = suspects.unwrap_or_default();
 
-    Ok(Some(Carriers {
+    Ok(Carriers {
         carriers: &unrefuted - &suspects,
-        has_digests: !digests.is_empty(),
         has_suspects: !suspects.is_empty(),
         is_undecided,
         is_ambiguous: pass.learner.is_ambiguous(),
         fields: pass.fields,
         candidates: pass.candidates,
         saw_data: pass.learner.saw_data,
-    }))
+    })
 }
 
 /// The state of the pass over the journal.
@@ -306,8 +302,6 @@ fn values_of(scalars: &[Scalar]) -> impl Iterator<Item = ValueId> {
 /// The fields that were inferred to contain values.
 pub(super) struct Carriers {
     carriers: BTreeSet<Field>,
-    /// `true` if the reads have ruled out a field.
-    pub has_digests: bool,
     /// `true` if a field was left out because it may be a digest. If it does deliver, values have
     /// arrived earlier than the carriers show.
     pub has_suspects: bool,
@@ -321,6 +315,23 @@ pub(super) struct Carriers {
 }
 
 impl Carriers {
+    /// Returns the carriers that an earlier analysis of the same journal has inferred.
+    pub(super) fn restore(source: &ValueSource, endpoints: &Endpoints) -> Carriers {
+        Carriers {
+            carriers: source.fields.iter().copied().collect(),
+            has_suspects: source.upper_bounds,
+            is_undecided: false,
+            is_ambiguous: source.ambiguous,
+            fields: Fields::new(&endpoints.names),
+            candidates: Candidates::default(),
+            saw_data: false,
+        }
+    }
+
+    pub(super) fn fields(&self) -> Vec<Field> {
+        self.carriers.iter().copied().collect()
+    }
+
     /// Appends the values in the carriers of `body` to `found`. Returns `false` if it is malformed.
     pub(super) fn extract(
         &mut self,
@@ -343,7 +354,7 @@ impl Carriers {
         let mut labels: Vec<String> = self
             .carriers
             .iter()
-            .map(|&field| self.fields.label(field))
+            .filter_map(|&field| self.fields.label(field))
             .collect();
         labels.dedup();
         labels

@@ -196,16 +196,7 @@ fn ignores_truncated_line_and_counts_malformed() {
 }
 
 #[test]
-fn skips_oversized_or_bodiless_journal() {
-    let mut run = flood();
-    run.limit = 200;
-    let propagation = run.analyze();
-    assert!(propagation.is_skipped());
-    assert_eq!(
-        propagation.warnings(),
-        ["skipped the propagation analysis: the journal has more than 200 bytes"]
-    );
-    assert!(metrics(&run).0.is_empty());
+fn skips_bodiless_journal() {
     let run = Run::new(2, "10 send 1 n0 n1 \"bytes\":40\n").with_add(0, "17", 10);
     assert!(run.analyze().is_skipped());
     assert!(
@@ -222,6 +213,7 @@ fn reads_journal_written_by_engine() {
         history: false,
         events: false,
         body_limit: 1 << 20,
+        reply_limit: u64::MAX,
     };
     let mut journal = Journal::new(config);
     let client = NodeId::from("c3");

@@ -22,7 +22,7 @@ use swelkie_checkers::{
 };
 use swelkie_engine::FaultRecord;
 
-use super::{DEFAULT_LIMIT, Path, Propagation, Query, Selection};
+use super::{Path, Propagation, Query, Selection};
 use crate::causes::explain_values;
 
 /// Converts milliseconds to nanoseconds.
@@ -36,7 +36,6 @@ pub(super) struct Run {
     pub journal: String,
     pub builtin: bool,
     pub services: Vec<&'static str>,
-    pub limit: u64,
 }
 
 impl Run {
@@ -56,7 +55,6 @@ impl Run {
             journal: journal(events),
             builtin: true,
             services: Vec::new(),
-            limit: DEFAULT_LIMIT,
         }
     }
 
@@ -99,7 +97,7 @@ impl Run {
             services: &self.services,
             builtin: self.builtin,
             selection: Selection::Missing(&verdict),
-            limit: self.limit,
+            source: None,
         };
         let open = || Ok(Box::new(self.journal.as_bytes()) as Box<dyn BufRead>);
         Propagation::read(&query, &open).expect("reading memory does not fail")

@@ -148,7 +148,7 @@ impl ValueTrace {
         let reads_sets = traced_values > 0 || !archive.report.values.is_empty();
         let value_id = match value::find(text, &history) {
             Err(error) if reads_sets => {
-                intern_all_values(&operations, &mut history.values);
+                intern_all_values(&operations, &mut history.values)?;
                 value::find(text, &history).map_err(|_| error)?
             }
             found => found?,
@@ -180,7 +180,7 @@ impl ValueTrace {
 
         let journal = archive.directory.join("messages.jsonl");
         if trace.requests.is_empty() {
-            trace.first_read = find_first_read(&operations, json, node);
+            trace.first_read = find_first_read(&operations, json, node)?;
         } else if value_id as usize >= traced_values {
             let note = "the propagation path is unknown: the value was added after the final reads";
             trace.notes.push(note.to_owned());
@@ -196,7 +196,7 @@ impl ValueTrace {
                     Some(index) => vec![index],
                     None => (0..nodes.len()).collect(),
                 };
-                trace.explanation = explain_stored_value(stored, &propagation, value_id, selected);
+                trace.explanation = explain_stored_value(stored, &propagation, value_id, selected)?;
             }
         } else {
             let note = "the propagation path is unknown: the run recorded no messages";
@@ -239,26 +239,27 @@ fn is_successful_read(operation: &StoredOperation) -> bool {
 /// Adds to `values` every value that a verdict can name. Besides the values whose paths are traced,
 /// these are the values that were added after the final reads (in the progress phase), and the
 /// values that a read returned although no client added them.
-fn intern_all_values(operations: &Operations, values: &mut ValueTable) {
+fn intern_all_values(operations: &Operations, values: &mut ValueTable) -> io::Result<()> {
     // A text that is not a valid value cannot be followed.
     for operation in &operations.all {
         if is_add(operation) {
-            _ = values.intern(operations.input(operation));
+            _ = values.intern(&operation.input);
         } else if is_successful_read(operation) {
-            let items: Vec<&RawValue> =
-                serde_json::from_str(operations.output(operation)).unwrap_or_default();
+            let output = operations.output(operation)?;
+            let items: Vec<&RawValue> = serde_json::from_str(&output).unwrap_or_default();
             for item in items {
                 _ = values.intern(item.get());
             }
         }
     }
+    Ok(())
 }
 
 fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -> Vec<AddRequest> {
     let mut values = history.values.clone();
     let mut found = Vec::new();
     for operation in &operations.all {
-        if !is_add(operation) || values.intern(operations.input(operation)).ok() != Some(value_id) {
+        if !is_add(operation) || values.intern(&operation.input).ok() != Some(value_id) {
             continue;
         }
         found.push(AddRequest {
@@ -275,18 +276,28 @@ fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -
 }
 
 /// Finds the read that was the first to return `value`, on `node` or on any node.
-fn find_first_read(operations: &Operations, value: &str, node: Option<&str>) -> Option<FirstRead> {
-    let read = operations
+fn find_first_read(
+    operations: &Operations,
+    value: &str,
+    node: Option<&str>,
+) -> io::Result<Option<FirstRead>> {
+    let mut reads: Vec<&StoredOperation> = operations
         .all
         .iter()
         .filter(|read| is_successful_read(read) && node.is_none_or(|node| read.node == node))
-        .filter(|read| contains(operations.output(read), value) == Some(true))
-        .min_by_key(|read| read.completed)?;
-    Some(FirstRead {
-        op: read.op,
-        node: read.node.clone(),
-        at_ns: read.completed.unwrap_or(read.invoked),
-    })
+        .collect();
+    reads.sort_by_key(|read| read.completed);
+
+    for read in reads {
+        if contains(&operations.output(read)?, value) == Some(true) {
+            return Ok(Some(FirstRead {
+                op: read.op,
+                node: read.node.clone(),
+                at_ns: read.completed.unwrap_or(read.invoked),
+            }));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns `true` if the JSON array `list` contains `value`, or `None` if `list` is not an array.

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use swelkie_faults::FaultEdge;
-use swelkie_protocol::{Header, Time};
+use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
 use swelkie_store::timeline::{Activity, EventKind, EventType, Message, ProcessEvent};
 
@@ -108,7 +108,7 @@ pub(super) fn read(archive: &Archive, foci: &[Focus]) -> io::Result<Vec<Digest>>
         open_calls: FxHashMap::default(),
         series: Series::default(),
     };
-    for entry in Entries::read(archive, &filter)? {
+    for entry in Entries::read(archive, &filter) {
         reader.add(&entry?);
     }
     Ok(reader.digests)
@@ -281,10 +281,9 @@ impl Reader<'_> {
 
         // A reply that names no key is about what its request was about. Without `in_reply_to`,
         // the next message in the other direction counts as the reply if it has another type.
-        let header: Option<Header> = serde_json::from_str(body).ok();
         let own = self.topic(body);
         let previous = self.unanswered.remove(&[dest, src]);
-        let request = match header.as_ref().and_then(Header::in_reply_to) {
+        let request = match message.in_reply_to {
             Some(msg_id) => self.requests.remove(&([dest, src], msg_id)),
             None => match previous {
                 Some(previous) if previous.kind != kind => Some(previous.topic),
@@ -302,7 +301,7 @@ impl Reader<'_> {
 
         // Remember only the topic that the message itself mentions, and not one that it inherited.
         // Otherwise a topic would pass back and forth between two nodes forever.
-        if let Some(msg_id) = header.and_then(|header| header.msg_id?.get().parse().ok()) {
+        if let Some(msg_id) = message.msg_id {
             self.requests.insert((link, msg_id), own);
         }
         if let Some((sequence, _)) = digest.delivery {

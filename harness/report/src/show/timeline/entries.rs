@@ -139,15 +139,15 @@ struct PendingSend {
 }
 
 impl<'a> Entries<'a> {
-    pub(super) fn read(archive: &Archive, filter: &'a Filter) -> io::Result<Entries<'a>> {
-        Ok(Entries {
-            events: Some(archive.timeline()?.enumerate()),
+    pub(super) fn read(archive: &Archive, filter: &'a Filter) -> Entries<'a> {
+        Entries {
+            events: Some(archive.timeline().enumerate()),
             filter,
             end: archive.report.milestones.end,
             queue: VecDeque::new(),
             dequeued: 0,
             in_flight: BTreeMap::new(),
-        })
+        }
     }
 
     fn next_entry(&mut self) -> io::Result<Option<Entry>> {

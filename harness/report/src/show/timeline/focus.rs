@@ -56,7 +56,7 @@ impl<'a> Focus<'a> {
         nodes.extend(operations.iter().map(|operation| operation.node.clone()));
         nodes.extend(reports.iter().map(|evidence| evidence.node.clone()));
 
-        let arguments = operations.iter().map(|operation| history.input(operation));
+        let arguments = operations.iter().map(|operation| operation.input.as_str());
         Focus {
             anomaly,
             subject: Subject::new(report.spec.workload(), anomaly, arguments),

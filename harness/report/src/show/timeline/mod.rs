@@ -84,7 +84,7 @@ pub fn write(
     format: Format,
 ) -> io::Result<usize> {
     let mut printer = Printer::new(out, archive, format);
-    for entry in Entries::read(archive, filter)? {
+    for entry in Entries::read(archive, filter) {
         printer.entry(entry?, Relevance::Context)?;
     }
     printer.finish()
@@ -105,7 +105,7 @@ pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> 
     focus.feature_few_operations(&operations);
     let mut printer = Printer::new(out, archive, format);
 
-    let first_entries: Vec<Entry> = Entries::read(archive, &everything)?
+    let first_entries: Vec<Entry> = Entries::read(archive, &everything)
         .take(MAX_WHOLE + 1)
         .collect::<io::Result<_>>()?;
     if first_entries.len() <= MAX_WHOLE {
@@ -171,7 +171,7 @@ fn write_excerpt(printer: &mut Printer, archive: &Archive, excerpt: &Excerpt) ->
     // Collect the entries in a map to sort them. A late delivery is read together with its send,
     // but is printed at its own position.
     let mut shown = BTreeMap::new();
-    for entry in Entries::read(archive, &Filter::default())? {
+    for entry in Entries::read(archive, &Filter::default()) {
         let entry = entry?;
         for part in entry.outcomes.iter().chain([&entry]) {
             if excerpt.shown.contains_key(&part.sequence) {
