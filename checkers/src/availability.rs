@@ -9,10 +9,10 @@ use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, parse_fraction};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Operation, Outcome, Phase};
+use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::metrics::Metric;
-use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The operations that must succeed.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -21,11 +21,11 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::list;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Operation, Outcome, Phase, Value};
+use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, Value};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::metrics::{Metric, Metrics};
-use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The maximum number of intervals of possible sums that are tracked exactly.
 const MAX_INTERVALS: usize = 1 << 20;

@@ -31,6 +31,8 @@ pub(crate) struct Row {
     /// The index in [`History::operations`](crate::History::operations).
     pub operation: usize,
     pub label: String,
+    /// A remark on what is left out before this row.
+    pub gap: Option<String>,
     pub begin: Position,
     /// The position of the completion, or `None` if the operation is indeterminate.
     pub end: Option<Position>,
@@ -50,6 +52,10 @@ pub(crate) fn draw(rows: &[Row], blamed: Option<usize>) -> String {
 
     let mut text = String::new();
     for (index, row) in rows.iter().enumerate() {
+        if let Some(gap) = &row.gap {
+            let _ = write!(text, "\n  ({gap})");
+        }
+
         let indent = column(&positions, row.begin);
         // An indeterminate call has no column for its end, so its track runs past the last event.
         // The opening `|` takes one column.

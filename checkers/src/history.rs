@@ -24,7 +24,10 @@ use swelkie_protocol::units::timestamp;
 use crate::index::Index;
 use crate::kinds::CauseKind;
 use crate::value_table::{ValueId, ValueTable};
-use crate::verdict::MAX_EXAMPLES;
+
+/// The maximum number of anomalies of one kind that a verdict lists individually, unless
+/// [`History::lists_all_anomalies`] is set.
+pub const MAX_EXAMPLES: usize = 8;
 
 /// Nanoseconds since the start of the run.
 pub type Nanos = u64;

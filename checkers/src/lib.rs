@@ -70,6 +70,9 @@
 // verdicts. Each checker also registers its metric names in a `MetricCatalog`, so that an `Assertion`
 // on an unknown metric is rejected before any node starts.
 //
+// The modules form three layers, and none imports from a later one: the history, then the types of a
+// verdict (`classes`, `counterexample`, `whereabouts` and `verdict`), then the checkers.
+//
 // Checkers report what happened. `excuses` decides what the nodes are to blame for.
 //
 // The checkers of most workloads are hidden because they depend on how the harness records a run.
@@ -86,6 +89,7 @@ mod builder;
 mod canonical;
 #[doc(hidden)]
 pub mod catalog;
+mod classes;
 #[doc(hidden)]
 pub mod counter;
 #[doc(hidden)]
@@ -130,6 +134,7 @@ mod verdict;
 mod violation_kind;
 #[doc(hidden)]
 pub mod visibility;
+mod whereabouts;
 
 pub use builder::HistoryBuilder;
 pub use history::{History, Nanos, TieRule};
@@ -141,13 +146,14 @@ pub use verdict::{Anomaly, Validity, Verdict, Warning};
 #[doc(hidden)]
 pub use {
     canonical::{canonical, canonicalize},
+    classes::Class,
     crash::Crash,
-    excuses::Class,
     history::{
-        Cause, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value, intern_name,
+        Cause, MAX_EXAMPLES, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
+        intern_name,
     },
     kinds::{CycleKind, CycleOrder, OtherKind, Phenomenon},
     value_table::{ValueId, ValueTable},
-    verdict::{MAX_EXAMPLES, MetricExample, MissingValue, StaleRead},
+    verdict::{MetricExample, MissingValue, StaleRead},
     violation_kind::ViolationKind,
 };

@@ -15,9 +15,9 @@
 use swelkie_protocol::text::{excerpt, short};
 
 use crate::excuses::Scope;
-use crate::history::{History, Nanos, Operation, Outcome, Phase};
+use crate::history::{History, MAX_EXAMPLES, Nanos, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
-use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The number of unanswered requests needed to conclude that a node has hung.
 pub const MIN_UNANSWERED: usize = 3;

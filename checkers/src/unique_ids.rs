@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 use swelkie_protocol::text::short;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Outcome, Phase, Value};
+use crate::history::{History, MAX_EXAMPLES, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::metrics::{Metric, Metrics};
 use crate::value_table::ValueId;
-use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// Checks that no two `ok` operations return the same id.
 ///

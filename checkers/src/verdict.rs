@@ -5,15 +5,15 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::classes::{CircumstanceKind, Class, Scope};
 use crate::counterexample::Counterexample;
 use crate::crash::Crash;
-use crate::excuses::{CircumstanceKind, Class, Scope};
 use crate::history::{History, Nanos, Operation};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::metrics::Metrics;
-use crate::set::Whereabouts;
 use crate::value_table::ValueId;
 use crate::violation_kind::ViolationKind;
+use crate::whereabouts::Whereabouts;
 
 /// The outcome of a check. Ordered from worst to best, so `min` combines two results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -186,10 +186,6 @@ impl Anomaly {
         self
     }
 }
-
-/// The maximum number of anomalies of one kind that a verdict lists individually, unless
-/// [`History::lists_all_anomalies`] is set.
-pub const MAX_EXAMPLES: usize = 8;
 
 /// The findings of one kind. `count` includes those that were not worth keeping as `examples`.
 #[derive(Clone, Debug)]

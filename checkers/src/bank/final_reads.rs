@@ -8,10 +8,10 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, excerpt, list};
 
 use super::{BALANCES_CHARS, Balances, FinalReads, Read, Rules, TRANSFER, Transfer};
-use crate::history::{History, Operation, Outcome, Phase, TieRule};
+use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, TieRule};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
-use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The number of partial sums after which the search for indeterminate transfers gives up. It is
 /// enough for any 13 transfers, and for many more if they are small.

@@ -32,11 +32,11 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{excerpt, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Operation, Outcome, Phase, Value};
+use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
-use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The operation whose input is a [`Transfer`].
 pub const TRANSFER: &str = "transfer";

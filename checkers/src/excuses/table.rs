@@ -11,64 +11,11 @@ use super::CircumstanceKind::{
 use super::Class::{self, Convergence, Exit, Panic, Service, Shortfall, Silence, Stall, Timeout};
 use super::Effect::{self, Doubt, Expected, Premature};
 use super::{Circumstance, Scope};
-use crate::kinds::AnomalyKind::{self, Violation};
-use crate::violation_kind::ViolationKind;
+use crate::classes::LIVENESS;
 use Nodes::{Any, Own};
 use Timing::{AtEnd, During};
 
-pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Service, Timeout];
 const UNAVAILABILITY: &[Class] = &[Silence, Stall, Shortfall, Service, Timeout];
-
-/// The kinds of anomaly that belong to each class by default. Any other kind is a violation of
-/// safety, unless the anomaly is given another class when it is reported.
-pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
-    (
-        Convergence,
-        &[
-            AnomalyKind::Lost,
-            AnomalyKind::Partial,
-            AnomalyKind::WrongSum,
-            AnomalyKind::WrongBalances,
-            AnomalyKind::Unseen,
-            AnomalyKind::NotPolled,
-            AnomalyKind::IncompleteDrain,
-        ],
-    ),
-    (
-        Silence,
-        &[
-            AnomalyKind::Unresponsive,
-            AnomalyKind::StoppedAnswering,
-            AnomalyKind::NoFinalRead,
-        ],
-    ),
-    (Stall, &[AnomalyKind::NoProgress]),
-    (
-        Shortfall,
-        &[
-            AnomalyKind::Assertion,
-            AnomalyKind::NoOperations,
-            AnomalyKind::NeverSucceeded,
-            AnomalyKind::Unavailable,
-        ],
-    ),
-    (Service, &[Violation(ViolationKind::NotServing)]),
-    (
-        Timeout,
-        &[
-            Violation(ViolationKind::InitTimeout),
-            Violation(ViolationKind::TopologyTimeout),
-        ],
-    ),
-    (
-        Exit,
-        &[
-            Violation(ViolationKind::InitRejected),
-            Violation(ViolationKind::TopologyRejected),
-        ],
-    ),
-    (Panic, &[Violation(ViolationKind::DeadThread)]),
-];
 
 /// The excuses. If several rows apply to an anomaly, the first one counts.
 #[rustfmt::skip]

@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 
 use itertools::{Itertools as _, iproduct};
+use serde::Serialize;
 
 use super::*;
+use crate::classes::CLASSES;
+use crate::kinds::AnomalyKind;
 
 /// The anomalies of the tests are about this node, from 10 ns to 20 ns.
 const NODE: usize = 1;
@@ -158,7 +161,7 @@ fn each_kind_has_the_class_that_the_guide_says() {
     ] {
         in_code.insert((name(class), kind.to_owned()));
     }
-    for kind in table::CLASSES.iter().flat_map(|&(_, kinds)| kinds) {
+    for kind in CLASSES.iter().flat_map(|&(_, kinds)| kinds) {
         let class = Anomaly::new(kind.clone(), "").class;
         in_code.insert((name(class), kind.to_string()));
     }

@@ -326,6 +326,11 @@ impl<'a> Explainer<'a> {
             .map(|&index| self.row(reduction.entries[index].operation(), reduction.calls[index]))
             .collect();
 
+        for (position, row) in rows.iter_mut().enumerate().skip(1) {
+            row.gap = hidden_source(reduction, shown, position)
+                .map(|value| format!("a write of {} is not shown", self.value(value)));
+        }
+
         if let Some(FailedSource { write, .. }) = &reduction.failed_source {
             let mut row = self.row(write.operation, write.call);
             row.label.push_str(" (failed)");
@@ -359,6 +364,7 @@ impl<'a> Explainer<'a> {
         Row {
             operation,
             label: format!("c{client} ({node}) {label}"),
+            gap: None,
             begin: call.begin,
             end: call.end,
         }
@@ -373,4 +379,23 @@ impl<'a> Explainer<'a> {
             Access::FailedCas(from) => format!("cas {} rejected", self.value(from)),
         }
     }
+}
+
+/// Returns the value that the call at `position` in `shown` has observed, if the diagram leaves out
+/// where that value came from. Without a remark, an innocent call would look like the bug.
+fn hidden_source(reduction: &Reduction, shown: &[usize], position: usize) -> Option<Value> {
+    let calls = &reduction.calls;
+    let index = shown[position];
+    let value = calls[index].operation.expected()?;
+    let follows_from_previous = calls[shown[position - 1]].operation.result() == Some(value);
+    if index == reduction.excerpt.blamed || follows_from_previous {
+        return None;
+    }
+
+    let source = (0..calls.len()).rfind(|&other| {
+        other != index
+            && calls[other].operation.written() == Some(value)
+            && calls[other].begins_before_end_of(&calls[index])
+    })?;
+    (!shown.contains(&source)).then_some(value)
 }

@@ -1,4 +1,7 @@
 //! Checks that the sends and the polls of each process follow the order of the log.
+//!
+//! A value that was stored twice has no single position, so these checks leave it out. It is
+//! reported as a `duplicate` anyway.
 
 use std::collections::BTreeMap;
 
@@ -166,6 +169,10 @@ struct ClientChecker<'a> {
 
 impl ClientChecker<'_> {
     fn check_send(&mut self, index: usize, record: Record) {
+        if self.order.is_duplicated(record) {
+            return;
+        }
+
         let process = self.history.operations[index].process;
         let sent = Observation {
             value: record.value,
@@ -228,7 +235,9 @@ impl ClientChecker<'_> {
                 value: entry.value,
                 operation: index,
             };
-            if let Some(previous) = consumer.last.insert(entry.key, polled) {
+            if !self.order.is_duplicated(entry.record())
+                && let Some(previous) = consumer.last.insert(entry.key, polled)
+            {
                 self.check_consecutive(succession(entry.key, previous, polled));
             }
 
@@ -247,11 +256,11 @@ impl ClientChecker<'_> {
             ..
         } = polls;
         let distance = self.order.distance(key, first_value, second_value);
-        if distance.is_none_or(|distance| distance == 1) {
+        let skipped = self.order.between(key, first_value, second_value).copied();
+        if skipped.is_none() && distance.is_none_or(|distance| distance >= 1) {
             return;
         }
 
-        let skipped = self.order.between(key, first_value, second_value).copied();
         let finding = Finding::PollOutOfOrder { polls, skipped };
         if self
             .reported

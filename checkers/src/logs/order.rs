@@ -70,7 +70,7 @@ impl LogOrder {
         known.highest = rank;
     }
 
-    /// Returns the highest rank of a value, or `None` if its offset is unknown.
+    /// Returns the rank of a value that is not duplicated, or `None` if its offset is unknown.
     fn rank(&self, key: Key, value: ValueId) -> Option<usize> {
         Some(self.ranks.get(&Record { key, value })?.highest)
     }
@@ -81,10 +81,12 @@ impl LogOrder {
         Some(self.rank(key, to)? as i64 - self.rank(key, from)? as i64)
     }
 
-    /// Returns the first entry strictly between two values.
+    /// Returns the first entry strictly between two values, apart from duplicated ones.
     pub(super) fn between(&self, key: Key, from: ValueId, to: ValueId) -> Option<&LogEntry> {
-        let next = self.rank(key, from)? + 1;
-        (next < self.rank(key, to)?).then(|| &self.entries[self.heads[next]])
+        let start = *self.heads.get(self.rank(key, from)? + 1)?;
+        let end = self.heads[self.rank(key, to)?];
+        let mut entries = self.entries.get(start..end)?.iter();
+        entries.find(|entry| !self.is_duplicated(entry.record()))
     }
 
     /// Returns the first entry of `key` whose offset is in the range `offsets`. A duplicated value

@@ -516,44 +516,35 @@ fn naive_anomalies(log: &Log) -> BTreeSet<String> {
             }
         }
     }
-    // The distance between the highest offsets of two values, ignoring gaps.
-    let rank_distance = |from: &Observation, to: &Observation| {
-        let rank = |target: &Observation| {
-            let last = all
-                .iter()
-                .filter(|entry| same_value(entry, target))
-                .map(|entry| entry.1)
-                .max();
-            let before = all
-                .iter()
-                .filter(|entry| entry.0 == target.0 && Some(entry.1) < last);
-            before.map(|entry| entry.1).collect::<BTreeSet<_>>().len() as i64
-        };
-        rank(to) - rank(from)
+    // Only a value with a single offset has a place in the order.
+    let is_unique =
+        |target: &Observation| all.iter().filter(|entry| same_value(entry, target)).count() == 1;
+    let skips = |from: &Observation, to: &Observation| {
+        all.iter()
+            .any(|entry| entry.0 == to.0 && from.1 < entry.1 && entry.1 < to.1 && is_unique(entry))
     };
     let mut last: BTreeMap<(u64, &str), &Observation> = BTreeMap::new();
     for (process, list) in &polls {
         let mut before: Option<&Observation> = None;
-        for entry in list {
+        for entry in list.iter().filter(|entry| is_unique(entry)) {
             let within = before.filter(|before| before.0 == entry.0);
             let earlier = last.insert((*process, &entry.0), entry);
             let (from, kinds) = match within {
                 Some(from) => (Some(from), ["int-nonmonotonic-poll", "int-poll-skip"]),
                 None => (earlier, ["nonmonotonic-poll", "poll-skip"]),
             };
-            if let Some(steps) = from
-                .map(|from| rank_distance(from, entry))
-                .filter(|&steps| steps != 1)
-            {
-                found.insert(kinds[usize::from(steps > 1)]);
-            }
+            match from {
+                Some(from) if entry.1 <= from.1 => found.insert(kinds[0]),
+                Some(from) if skips(from, entry) => found.insert(kinds[1]),
+                _ => false,
+            };
             before = Some(entry);
         }
     }
     let mut last: BTreeMap<(u64, &str), &Observation> = BTreeMap::new();
-    for (process, list) in &sends {
+    for (process, list) in sends.iter().filter(|(_, list)| is_unique(&list[0])) {
         let earlier = last.insert((*process, &list[0].0), &list[0]);
-        if earlier.is_some_and(|earlier| rank_distance(earlier, &list[0]) < 1) {
+        if earlier.is_some_and(|earlier| list[0].1 <= earlier.1) {
             found.insert("nonmonotonic-send");
         }
     }

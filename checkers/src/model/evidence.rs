@@ -194,6 +194,7 @@ fn row<T>(history: &History, call: &Call<T>, mark: &str, mark_width: usize) -> R
     let node = &history.nodes[operation.node].name;
     let label = label(history, call.index);
     Row {
+        gap: None,
         operation: call.index,
         label: format!("{mark:>mark_width$} c{} ({node}) {label}", operation.client),
         begin: invocation_position(operation),

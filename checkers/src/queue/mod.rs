@@ -28,12 +28,12 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Operation, Outcome, Phase, TieRule, Value};
+use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, TieRule, Value};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::set::Duplicates;
 use crate::value_table::ValueId;
-use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The operation that adds its input, a [`Value::Interned`].
 pub const ENQUEUE: &str = "enqueue";

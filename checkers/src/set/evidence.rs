@@ -10,11 +10,11 @@ use super::findings::{SetFindings, Sighting};
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
 use super::scan::Vanished;
-use crate::history::{History, Operation, Value};
+use crate::history::{History, MAX_EXAMPLES, Operation, Value};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::value_table::ValueId;
-use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, MissingValue, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, MissingValue, Validity, Verdict};
 
 /// The maximum number of nodes named in one anomaly.
 const MAX_NAMED_NODES: usize = 5;
@@ -374,6 +374,7 @@ impl EvidenceWriter<'_> {
     fn compare_with_sent(&self, read: Index) -> String {
         let mut returned = Vec::new();
         let mut prior_completions = 0;
+        let mut reads_of_node = 0;
         for (index, operation) in self.history.completed() {
             if let Value::ReadDiff(diff) = &operation.output
                 && operation.node == self.operation(read).node
@@ -382,6 +383,7 @@ impl EvidenceWriter<'_> {
                     returned.retain(|value| diff.removed.binary_search(value).is_err());
                 }
                 returned.extend(&diff.added);
+                reads_of_node += 1;
             }
             if index == read.get() {
                 break;
@@ -398,8 +400,12 @@ impl EvidenceWriter<'_> {
                 sent.push(value);
             }
         }
+        let hint = match reads_of_node {
+            1 => "\nit was the first read of that node, so look for data left from an earlier run",
+            _ => "",
+        };
         format!(
-            "\nthat read returned {}, when clients had sent {}",
+            "\nthat read returned {}, when clients had sent {}{hint}",
             self.list_values(&returned),
             self.list_values(&sent)
         )

@@ -11,12 +11,12 @@ use super::audience::Audiences;
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::{Duplicates, Rules};
 use super::scan::{Monotonicity, ReadScan, Vanished};
-use super::whereabouts::{NodeValues, Presence, Whereabouts};
 use crate::history::History;
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 use crate::verdict::Findings;
+use crate::whereabouts::{NodeValues, Presence, Whereabouts};
 
 /// The maximum number of missing values for which the affected nodes are recorded.
 const MAX_MISSING: usize = 1000;

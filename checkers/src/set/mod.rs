@@ -49,9 +49,9 @@ mod findings;
 mod fresh;
 mod ledger;
 mod pooled;
+mod proved;
 mod rules;
 mod scan;
-mod whereabouts;
 
 use std::collections::BTreeMap;
 
@@ -64,12 +64,12 @@ use crate::{liveness, set_full, visibility};
 use findings::FinalReadCounts;
 use scan::ReadScan;
 
+pub use crate::whereabouts::{NodeValues, Presence, Whereabouts};
 pub use audience::Audiences;
 pub use fresh::check_fresh;
 pub(crate) use ledger::{Ledger, Read, Reads};
 pub use pooled::check_pooled;
 pub use rules::{Duplicates, Rules};
-pub use whereabouts::{NodeValues, Presence, Whereabouts};
 
 /// The metric for the acknowledged values that a final read lacks. It is not set unless every checked
 /// node has a final read.

@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 
 use super::ledger::{Ledger, Read};
-use super::whereabouts::Presence;
 use crate::history::History;
 use crate::index::Index;
 use crate::value_table::ValueId;
 use crate::verdict::Findings;
+use crate::whereabouts::Presence;
 
 /// The contents of a node's set, as of its last read.
 pub(super) struct ReadScan<'a> {

@@ -13,9 +13,9 @@ use std::ops::Range;
 
 use swelkie_protocol::text::short;
 
+use crate::history::MAX_EXAMPLES;
 use crate::history::Outcome;
 use crate::value_table::{ValueId, ValueTable};
-use crate::verdict::MAX_EXAMPLES;
 
 /// The data type that transactions operate on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -31,10 +31,10 @@ use super::evidence::{Anomalies, Evidence};
 use super::log::{DataType, TransactionId, TransactionLog};
 use super::models::{Model, is_forbidden};
 use super::versions::{VersionId, Versions};
+use crate::history::MAX_EXAMPLES;
 use crate::history::{History, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CycleOrder, Phenomenon};
 use crate::value_table::ValueId;
-use crate::verdict::MAX_EXAMPLES;
 
 /// The number of final reads that must miss an append. A single one may just be stale.
 const MIN_FINAL_READS: usize = 2;

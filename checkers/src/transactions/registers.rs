@@ -12,8 +12,8 @@ use super::evidence::{Anomalies, Evidence};
 use super::log::{TransactionId, TransactionLog};
 use super::versions::{VersionId, Versions};
 use super::visibility::aborted_read;
+use crate::history::MAX_EXAMPLES;
 use crate::kinds::AnomalyKind;
-use crate::verdict::MAX_EXAMPLES;
 
 /// Resolves each read to a version, orders the versions, and reports anomalies of single reads.
 pub(super) fn infer_order(

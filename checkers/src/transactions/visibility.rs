@@ -6,9 +6,9 @@ use swelkie_protocol::text::list;
 use super::evidence::{Anomalies, Evidence};
 use super::log::{TransactionId, TransactionLog};
 use super::versions::{Version, VersionId, VersionRead, Versions};
+use crate::history::MAX_EXAMPLES;
 use crate::history::Outcome;
 use crate::kinds::AnomalyKind;
-use crate::verdict::MAX_EXAMPLES;
 
 /// The maximum number of transactions that the text of a lost update names.
 const MAX_NAMED_UPDATERS: usize = 4;

@@ -143,7 +143,7 @@ impl Group {
                 self.seed
             );
         }
-        stderr::append(&mut text, ":", &stderr::expand_tabs(&self.stderr));
+        stderr::append(&mut text, ":", &self.stderr);
         text
     }
 }

@@ -12,7 +12,13 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
     Some(match cause.reason? {
         Reason::NotRetried => {
             "dropped messages are resent too late, or never. Resend each value until it is \
-             acknowledged, or let the nodes regularly ask each other for missing values."
+             acknowledged, or let the nodes regularly ask each other for missing values. If you \
+             do resend, give each message its own `msg_id`, so that one acknowledgment cannot end \
+             the retries of another."
+        }
+        Reason::SentWhenRead => {
+            "the node lacks a timer, and gossips only when a message arrives. Gossip from a timer \
+             or another thread, so that values also spread while the clients are silent."
         }
         Reason::TooLate => {
             "the values spread too slowly. Gossip more often, or pass a longer `--recovery` to \

@@ -315,8 +315,8 @@ options! {
     #[default = "0s, or 200us with --sim"]
     Latency("latency") => latency: Duration = MILLIS;
 
-    /// Set the latency distribution: constant, uniform, exponential, normal(sd=20ms),
-    /// lognormal(sd=20ms) or pareto(alpha=2.5)
+    /// Set the latency distribution: constant, uniform (from zero to twice the mean), exponential,
+    /// normal(sd=20ms), lognormal(sd=20ms) or pareto(alpha=2.5)
     #[default = "constant"]
     LatencyDist("latency-dist") => latency_dist: LatencyDistribution = DISTRIBUTION;
 

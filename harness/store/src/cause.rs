@@ -58,6 +58,8 @@ pub enum Reason {
     NoRoute,
     /// A value was never sent to a node.
     NeverSent,
+    /// A value lay still until the final reads, and was then sent by a node that was being read.
+    SentWhenRead,
     /// A value was still in flight, being retried, or reaching new nodes when the final reads were
     /// invoked.
     TooLate,
@@ -104,6 +106,7 @@ impl Reason {
             Reason::NotReplicated => "not-replicated",
             Reason::NoRoute => "no-route",
             Reason::NeverSent => "never-sent",
+            Reason::SentWhenRead => "sent-when-read",
             Reason::TooLate => "too-late",
             Reason::TypeMismatch => "type-mismatch",
             Reason::StateReset => "state-reset",

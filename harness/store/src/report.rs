@@ -431,6 +431,9 @@ pub struct RunInfo {
     /// the run has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal_bytes: Option<u64>,
+    /// A simulated node that hung, if it is a compiled program that cannot print its own stacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hung_without_stacks: Option<String>,
     /// The last distinct log lines of the nodes that the first anomaly involves, up to the time of
     /// that anomaly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

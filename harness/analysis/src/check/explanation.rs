@@ -183,11 +183,7 @@ fn add_stall_evidence(
     }
     if let Some(Some(panic)) = journal.panics.get(node) {
         let heading = ". The first panic or traceback in its stderr:";
-        stderr::append(
-            &mut anomaly.text,
-            heading,
-            &stderr::expand_tabs(&panic.excerpt),
-        );
+        stderr::append(&mut anomaly.text, heading, &panic.excerpt);
         anomaly.crash = panic.crash.clone().map(Box::new);
     }
     if !stalls::is_hang(anomaly) {

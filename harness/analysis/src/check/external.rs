@@ -121,8 +121,8 @@ impl Finding {
     /// Returns the anomaly for the program that `subject` names, with the end of its stderr.
     fn into_anomaly(self, subject: &str, output: &CheckerOutput) -> Anomaly {
         let mut text = format!("{subject} {}", self.action);
-        let tail = stderr::expand_tabs(output.stderr_tail.trim());
-        stderr::append(&mut text, "\nits stderr ends with:", &tail);
+        let tail = output.stderr_tail.trim();
+        stderr::append(&mut text, "\nits stderr ends with:", tail);
         // Always use the class `Safety`, which nothing excuses. The program may reuse the name of a
         // built-in kind, and must not inherit that kind's excuses.
         Anomaly::new(self.kind, text).with_class(Class::Safety)

@@ -65,6 +65,7 @@ use observations::Observations;
 use ruling::Ruling;
 
 pub use headline::headline;
+pub use stalls::is_hang;
 pub use violations::Strictness;
 pub use warnings::ineffective_kinds;
 

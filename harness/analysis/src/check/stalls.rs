@@ -23,7 +23,8 @@ pub(super) fn is_unanswering_node(anomaly: &Anomaly) -> bool {
 }
 
 /// Returns `true` for the kinds of anomaly that report a node that has hung, entirely or in part.
-pub(super) fn is_hang(anomaly: &Anomaly) -> bool {
+#[must_use]
+pub fn is_hang(anomaly: &Anomaly) -> bool {
     matches!(
         anomaly.kind,
         AnomalyKind::Unresponsive | AnomalyKind::StoppedAnswering

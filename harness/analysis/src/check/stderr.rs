@@ -10,7 +10,7 @@ pub(crate) fn append(text: &mut String, heading: &str, output: &str) {
         return;
     }
     text.push_str(heading);
-    for line in printable(output).lines() {
+    for line in printable(&expand_tabs(output)).lines() {
         let _ = write!(text, "\n  {line}");
     }
 }
@@ -21,6 +21,6 @@ pub(super) fn append_tail(text: &mut String, tail: &str) {
 }
 
 /// Replaces tabs, which indent many tracebacks and would otherwise be escaped.
-pub(crate) fn expand_tabs(output: &str) -> String {
+pub(super) fn expand_tabs(output: &str) -> String {
     output.replace('\t', "    ")
 }

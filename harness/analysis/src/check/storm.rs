@@ -26,8 +26,12 @@ pub(super) fn anomaly(run: &FinishedRun, evidence: &StormEvidence) -> Anomaly {
 fn describe(run: &FinishedRun, evidence: &StormEvidence) -> String {
     let src = run.directory.name(evidence.src);
     let dest = run.directory.name(evidence.dest);
+    let place = match evidence.waiting_since {
+        Some(_) => format!("from {src} were still unread by {dest}"),
+        None => format!("were in flight from {src} to {dest}"),
+    };
     let mut text = format!(
-        "{} copies of `{}` were in flight from {src} to {dest} at {}",
+        "{} copies of `{}` {place} at {}",
         grouped(evidence.copies),
         excerpt(evidence.body.as_bytes(), MAX_QUOTED_MESSAGE),
         evidence.time,

@@ -101,7 +101,7 @@ fn describe(violation: &Violation) -> String {
         let _ = write!(text, " ({} times)", violation.count);
     }
     if violation.kind == ViolationKind::DeadThread {
-        stderr::append(&mut text, ":", &stderr::expand_tabs(&violation.stderr_tail));
+        stderr::append(&mut text, ":", &violation.stderr_tail);
     } else {
         stderr::append_tail(&mut text, &violation.stderr_tail);
     }

@@ -80,7 +80,7 @@ impl Propagation {
     }
 
     fn with_caveat(&self, text: String) -> String {
-        if self.ambiguous {
+        if self.is_ambiguous() {
             text + INFERRED_CAVEAT
         } else {
             text

@@ -48,7 +48,7 @@ use trace::Traces;
 
 pub use archive::StoredValues;
 pub use manifest::Manifest;
-pub use path::{Arrival, EndpointState, Path};
+pub use path::{Arrival, EndpointState, Hop, Path};
 pub use trace::{Attempts, DropGroup, Loss};
 pub use values::{AddTimes, AddedValues};
 

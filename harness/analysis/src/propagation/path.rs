@@ -28,6 +28,17 @@ pub struct Path {
     pub losses: Vec<Loss>,
 }
 
+/// The sending of a value to a node or service that lacked it.
+#[derive(Clone, Copy, Debug)]
+pub struct Hop {
+    /// The index of the arrival that gave the sender the value.
+    pub parent: usize,
+    /// The send time.
+    pub sent: Nanos,
+    /// The index of the arrival that resulted, or `None` if the value is still in flight.
+    pub arrival: Option<usize>,
+}
+
 /// The first delivery of a value to one incarnation of a node or service. Each restart begins a new
 /// incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -38,9 +49,6 @@ pub struct Arrival {
     pub to: NodeId,
     /// The recipient's index in [`Path::endpoints`].
     pub endpoint: usize,
-    /// The send time, in nanoseconds since the start of the run.
-    #[serde(skip)]
-    pub sent_ns: Nanos,
     /// The delivery time, in nanoseconds since the start of the run.
     pub at_ns: Nanos,
     /// The message's id in the journal.
@@ -120,6 +128,39 @@ impl Propagation {
         Some(self.build_path(self.traces.get(value)?))
     }
 
+    /// Returns the hops of a traced value, in the order in which they were sent.
+    pub(crate) fn hops(&self, value: ValueId) -> Vec<Hop> {
+        let Some(trace) = self.traces.get(value) else {
+            return Vec::new();
+        };
+
+        let mut hops = Vec::new();
+        for (index, arrival) in trace.arrivals.iter().enumerate() {
+            if let Some(parent) = arrival.parent {
+                hops.push(Hop {
+                    parent,
+                    sent: arrival.sent,
+                    arrival: Some(index),
+                });
+            }
+        }
+        for endpoint in 0..self.endpoints.names.len() {
+            let inbound = self.traces.inbound(trace, endpoint);
+            if inbound.in_flight > 0
+                && inbound.latest.is_none()
+                && let (sent, Some(parent)) = inbound.in_flight_since
+            {
+                hops.push(Hop {
+                    parent: parent as usize,
+                    sent,
+                    arrival: None,
+                });
+            }
+        }
+        hops.sort_by_key(|hop| hop.sent);
+        hops
+    }
+
     fn build_path(&self, trace: &ValueTrace) -> Path {
         let endpoints = (0..self.endpoints.names.len())
             .map(|endpoint| self.endpoint_state(trace, endpoint))
@@ -153,7 +194,6 @@ impl Propagation {
                 from: arrival.from.clone(),
                 to: self.endpoints.names[arrival.endpoint as usize].clone(),
                 endpoint: arrival.endpoint as usize,
-                sent_ns: arrival.sent,
                 at_ns: arrival.time,
                 message: arrival.message,
                 incarnation: arrival.incarnation,

@@ -249,7 +249,7 @@ impl<'a> PropagationReader<'a> {
             values: self.parsed_values.as_slice().into(),
             sender: sender.into(),
             was_dropped: false,
-            legs: self.traces.on_send(&self.parsed_values, src, dest),
+            legs: self.traces.on_send(at.time, &self.parsed_values, src, dest),
         }
     }
 
@@ -305,7 +305,7 @@ impl<'a> PropagationReader<'a> {
             && carriers.inference_failed()
             && doubt.is_none()
         {
-            let reason = "Swelkie cannot tell which fields of the nodes' messages contain values";
+            let reason = "no read shows that any value ever left the node that first received it";
             return Some(reason.to_owned());
         }
         None

@@ -96,6 +96,9 @@ pub(super) struct Inbound {
     /// The incarnation that this arrival reached.
     incarnation: u32,
     pub in_flight: u32,
+    /// The time since which some message has always been in flight, and the index of the arrival
+    /// that gave the value to the sender of the first one.
+    pub in_flight_since: (Nanos, Option<u32>),
     /// The number of deliveries to an incarnation that already had the value.
     pub redundant_deliveries: u64,
     /// The drops since the last delivery. They are boxed, because most endpoints have none.
@@ -217,7 +220,13 @@ impl Traces {
     }
 
     /// Records that a message with `values` was sent. Returns a leg for each value that is traced.
-    pub(super) fn on_send(&mut self, values: &[ValueId], src: Option<u32>, dest: u32) -> Vec<Leg> {
+    pub(super) fn on_send(
+        &mut self,
+        time: Nanos,
+        values: &[ValueId],
+        src: Option<u32>,
+        dest: u32,
+    ) -> Vec<Leg> {
         let mut legs = Vec::with_capacity(values.len().min(self.traces.len()));
         for &value in values {
             let Some(trace) = self.index(value) else {
@@ -227,7 +236,11 @@ impl Traces {
                 trace: trace as u32,
                 parent: src.and_then(|src| self.inbound[self.cell(trace, src as usize)].latest),
             };
-            self.inbound_mut(&leg, dest).in_flight += 1;
+            let inbound = self.inbound_mut(&leg, dest);
+            if inbound.in_flight == 0 {
+                inbound.in_flight_since = (time, leg.parent);
+            }
+            inbound.in_flight += 1;
             legs.push(leg);
         }
         legs

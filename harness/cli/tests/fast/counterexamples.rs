@@ -255,3 +255,35 @@ fn stale_read_is_drawn_with_the_replacing_write_and_the_nodes() {
     let text = &check("lin-kv", &history).anomalies[0].text;
     assert!(text.contains("(n1) cas 5 to 10"), "{text}");
 }
+
+#[test]
+fn diagram_marks_a_hidden_write_that_a_cas_depends_on() {
+    let history = sequence(&[
+        ("write", json!([7, 0]), "ok"),
+        ("write", json!([7, 2]), "ok"),
+        ("cas", json!([7, [2, 4]]), "ok"),
+        ("read", json!([7, 4]), "ok"),
+        ("read", json!([7, 0]), "ok"),
+    ]);
+    let text = &check("lin-kv", &history).anomalies[0].text;
+    assert!(text.contains("(a write of 2 is not shown)"), "{text}");
+}
+
+#[test]
+fn heading_names_no_arrow_that_the_cycle_lacks() {
+    let mut history = String::new();
+    for (process, f, value) in [(0, "w", 1), (1, "w", 2), (0, "r", 2), (1, "r", 1)] {
+        for kind in ["invoke", "ok"] {
+            let event =
+                json!({"process": process, "type": kind, "f": "txn", "value": [[f, 1, value]]});
+            history += &format!("{event}\n");
+        }
+    }
+    let html = render_history(
+        "txn-rw-register",
+        "test",
+        &check("txn-rw-register", &history),
+        None,
+    );
+    assert_eq!(heading(&html), "Dependency cycle between T0 and T1");
+}

@@ -189,3 +189,24 @@ fn full_journal_keeps_first_arrivals_and_drops() {
     assert_eq!(missing, ["broadcast.propagation.redundant-deliveries"]);
     assert_eq!(different, [""; 0]);
 }
+
+#[test]
+#[cfg(has_tracer)]
+#[ignore = "slow"]
+fn as_root_log_of_a_node_leaves_room_on_the_disk() {
+    // The node logs more than the disk holds, and then needs some room for itself.
+    let script = r#"mkdir small && mount -t tmpfs -o size=2m none small &&
+        exec "$0" test -w echo --node-count 1 --time-limit 1 --rate 50 \
+        --init-timeout 60 --store small --bin /bin/sh -- \
+        -c 'head -c 4M /dev/zero >&2; head -c 8k /dev/zero > state && exec "$0" node echo' "$0""#;
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = with_timeout(Command::new("unshare"));
+    command.args(["-m", "sh", "-c", script, env!("CARGO_BIN_EXE_swelkie")]);
+    let output = command.current_dir(&directory).output().unwrap();
+
+    let printed = text(&[output.stdout, output.stderr].concat());
+    assert!(
+        printed.contains("the disk is full") && !printed.contains("INVALID"),
+        "{printed}"
+    );
+}

@@ -51,3 +51,19 @@ fn debug_shows_pids_and_escapes_stderr() {
     assert!(!stderr.contains(['\x1b', '\x07', '\r']), "{stderr:?}");
     assert!(!stderr.contains("\n::error"), "{stderr}");
 }
+
+#[test]
+fn verdict_comes_before_the_html_report() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("output");
+    let file = fs::File::create(&path).unwrap();
+    let arguments =
+        Vec::from_iter("test -w echo --builtin echo --sim --time-limit 5 -v".split(' '));
+    let mut command = command(directory.path(), &arguments);
+    command.stdout(file.try_clone().unwrap()).stderr(file);
+    assert!(command.status().unwrap().success());
+
+    let output = fs::read_to_string(path).unwrap();
+    let (before, _) = output.split_once("rendering finished").unwrap();
+    assert!(before.contains("Valid: "), "{output}");
+}

@@ -12,6 +12,7 @@ mod dead_threads;
 mod disk;
 mod disk_errors;
 mod elsewhere;
+mod evidence;
 mod exactness;
 mod file_metadata;
 mod gdb;

@@ -31,7 +31,9 @@ pub(crate) use files::{NodeFiles, copy_entries, create_data_dir, create_node_fil
 pub(crate) use lines::{LineReader, line_input};
 pub(crate) use logs::LogBatch;
 pub use races::lacks_race_detector;
-pub use resolve::{ProgramError, find_shim, resolve_argument, resolve_program, resolve_wrapped};
+pub use resolve::{
+    ProgramError, find_shim, is_compiled, resolve_argument, resolve_program, resolve_wrapped,
+};
 pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
 

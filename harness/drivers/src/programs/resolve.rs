@@ -47,6 +47,9 @@ pub enum ProgramError {
     /// The file lacks execute permission.
     #[error("{0} is not executable; run `chmod +x {0}`")]
     NotExecutable(PathBuf),
+    /// The file is source code in a compiled language.
+    #[error("{0} is source code; compile it, and pass the program that the compiler writes")]
+    SourceCode(PathBuf),
     /// The file is empty.
     #[error("{0} is an empty file, expected a program")]
     EmptyFile(PathBuf),
@@ -108,10 +111,24 @@ pub fn resolve_program(
 ) -> Result<PathBuf, ProgramError> {
     let found = find(name, caller_dir, path)?;
     if !is_executable(&found) {
+        if is_source_code(&found) {
+            return Err(ProgramError::SourceCode(found));
+        }
         return Err(ProgramError::NotExecutable(found));
     }
     check_format(&found)?;
     Ok(found)
+}
+
+/// Returns `true` if `file` is in a compiled language, and has no shebang line that would run it.
+fn is_source_code(file: &Path) -> bool {
+    const EXTENSIONS: [&str; 12] = [
+        "c", "cc", "cpp", "cs", "go", "hs", "java", "kt", "rs", "scala", "swift", "zig",
+    ];
+
+    let extension = file.extension().and_then(OsStr::to_str);
+    extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
+        && check_format(file).is_err()
 }
 
 /// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
@@ -329,6 +346,14 @@ fn check_shebang(file: &Path, rest: &[u8]) -> Result<(), ProgramError> {
     Ok(())
 }
 
+/// Returns `true` if `file` is a native executable, as opposed to a script.
+#[must_use]
+pub fn is_compiled(file: &Path) -> bool {
+    let mut magic = [0; 4];
+    let read = fs::File::open(file).and_then(|mut file| file.read_exact(&mut magic));
+    read.is_ok() && is_native_executable(&magic)
+}
+
 /// Returns `true` if `header` starts with the magic number of this system's executables.
 fn is_native_executable(header: &[u8]) -> bool {
     let magic_numbers: &[&[u8]] = if cfg!(target_vendor = "apple") {
@@ -359,6 +384,22 @@ mod tests {
         let path = dir.join(name);
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+    }
+
+    #[test]
+    fn source_code_needs_a_compiler_unless_it_is_a_script() {
+        let dir = tempfile::tempdir().unwrap();
+        write_file(dir.path(), "main.go", b"package main\n", 0o644);
+        write_file(
+            dir.path(),
+            "main.rs",
+            b"#!/usr/bin/env rust-script\n",
+            0o644,
+        );
+
+        let error = |name: &str| resolve_program(name.as_ref(), dir.path(), None).unwrap_err();
+        assert!(matches!(error("main.go"), ProgramError::SourceCode(_)));
+        assert!(matches!(error("main.rs"), ProgramError::NotExecutable(_)));
     }
 
     #[test]

@@ -43,7 +43,7 @@ pub(crate) use detector::StormDetector;
 /// The default maximum number of copies of one message in flight from one node to another.
 pub const DEFAULT_LIMIT: u64 = 5_000;
 
-/// The copies of one message that were in flight from one node to another.
+/// The copies of one message that one node had sent, and another had not yet read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StormEvidence {
     /// The body of one copy.

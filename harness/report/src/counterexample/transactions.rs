@@ -1,7 +1,7 @@
 //! Renders a transaction anomaly: its cycles as graphs, or else its transactions as a table.
 
 use maud::{Markup, html};
-use swelkie_checkers::counterexample::{Cycle, Step, Transaction, Transactions};
+use swelkie_checkers::counterexample::{Cycle, DependencyKind, Step, Transaction, Transactions};
 use swelkie_checkers::{Anomaly, AnomalyKind, Phenomenon};
 use swelkie_protocol::text::{counted, list};
 
@@ -74,9 +74,9 @@ fn case(cycle: &Cycle, group: &Transactions) -> Markup {
 /// Returns a heading such as `Write cycle between T4 and T7` or `Lost update on key 3`.
 pub(super) fn heading(kind: &AnomalyKind, group: &Transactions) -> String {
     let title = match title(kind) {
-        Some(title) => title,
-        None if group.cycles.is_empty() => "Anomaly",
-        None => "Dependency cycle",
+        Some(title) if group.cycles.iter().all(|cycle| looks_like(cycle, kind)) => title,
+        _ if group.cycles.is_empty() => "Anomaly",
+        _ => "Dependency cycle",
     };
 
     match (&group.cycles[..], &group.key) {
@@ -91,6 +91,22 @@ pub(super) fn heading(kind: &AnomalyKind, group: &Transactions) -> String {
         }
         ([_], _) => title.to_owned(),
         _ => "A cycle in every order of the writes".to_owned(),
+    }
+}
+
+/// Returns `true` unless the arrows of `cycle` contradict the [`title`] of `kind`. They can do so
+/// because the kind also accounts for the reads from which an arrow was inferred.
+fn looks_like(cycle: &Cycle, kind: &AnomalyKind) -> bool {
+    let AnomalyKind::Cycle(kind) = kind else {
+        return true;
+    };
+    let [wr, rw] = [DependencyKind::Wr, DependencyKind::Rw]
+        .map(|kind| cycle.edges.iter().filter(|edge| edge.kind == kind).count());
+    match kind.phenomenon {
+        Phenomenon::G0 => wr == 0 && rw == 0,
+        Phenomenon::G1c => wr > 0 && rw == 0,
+        Phenomenon::GSingle => rw == 1,
+        Phenomenon::G2 | Phenomenon::GNonadjacent => rw > 0,
     }
 }
 

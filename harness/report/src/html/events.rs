@@ -105,7 +105,7 @@ impl Events {
     pub(super) fn read(archive: &Archive, options: &HtmlOptions) -> (Events, Tables) {
         let mut reader = EventReader::new(&archive.report, options);
         let tables = archive.tables(&options.window, &mut |event, row| {
-            reader.on_event(event, row)
+            reader.on_event(event, row);
         });
         let events = Events {
             // Ignore an unreadable file here, because `tables` has the same error.
@@ -276,7 +276,7 @@ impl<'a> EventReader<'a> {
         match event.kind {
             EventKind::Send(_) | EventKind::Duplicate { .. } => self.push_step(StepKind::Send, row),
             EventKind::Deliver(_) | EventKind::Drop { .. } => {
-                self.push_step(StepKind::Arrival, row)
+                self.push_step(StepKind::Arrival, row);
             }
             EventKind::Operation(operation) if operation.kind == EventType::Invoke => {
                 self.push_step(StepKind::Invocation, row);

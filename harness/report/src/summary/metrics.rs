@@ -435,7 +435,9 @@ fn describe_paths(report: &Report) -> String {
 /// needed, because they may have caught up during a pause between the reads.
 fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let round_count = report.metrics.count_of("recovery.rounds");
-    if round_count == 0 || report.spec.recovery().fixed {
+    // Transactions have final reads too, but nothing requires those to agree.
+    let is_checked = report.spec.workload_properties().final_state.is_some();
+    if round_count == 0 || !is_checked || report.spec.recovery().fixed {
         return;
     }
 

@@ -205,6 +205,20 @@ fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
     if let Some(command) = timeline::command(report) {
         out.fact_unwrapped("timeline", &style::safe(&command));
     }
+    if let Some(node) = &report.run.hung_without_stacks
+        && let Some(directory) = &report.run.directory
+        && !report.run.records_discarded
+    {
+        let replay = shell::for_run(&report.run, "replay", directory);
+        // Round down, because the node is stopped at the end.
+        let millis = report.milestones.end.nanos().saturating_sub(1) / 1_000_000;
+        let command = format!("{replay} --node {node} --gdb --at {millis}ms");
+        out.fact_unwrapped("debug", &style::safe(&command));
+        out.fact(
+            "",
+            "(in gdb, `thread apply all bt` shows where each thread waits)",
+        );
+    }
     // Suggest shrinking, because it takes many operations to hit a race, and few to show it.
     if failed_with_pauses && let Some(directory) = &report.run.directory {
         let command = shell::for_run(&report.run, "shrink", directory);

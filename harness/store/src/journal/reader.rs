@@ -255,7 +255,6 @@ garbage
             ["drop n0", "deliver n0", "deliver late n2", "drop late n3"]
         );
         let expected = Pass {
-            bytes: journal.len() as u64,
             malformed_lines: 1,
             first_malformed: Some(5),
             is_truncated: true,

@@ -22,6 +22,7 @@ use swelkie_analysis::causes::group_by_kind;
 use swelkie_analysis::check::{self, CheckResult};
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{AnomalyKind, Verdict};
+use swelkie_drivers::programs::is_compiled;
 use swelkie_engine::{Config, EndReason};
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
@@ -33,7 +34,7 @@ use self::drive::UncheckedRun;
 use self::files::RunFiles;
 use crate::harness::Harness;
 use crate::interrupt::Completion;
-use crate::plan::{Plan, Resolved};
+use crate::plan::{Nodes, Plan, Resolved};
 
 pub use self::files::render_html;
 
@@ -245,6 +246,18 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
         report.run.live_command = Some(resolved.harness.live_command(&report.spec));
     }
 
+    let hang = report
+        .anomalies
+        .iter()
+        .find(|anomaly| check::is_hang(anomaly));
+    if let Some(hang) = hang
+        && hang.crash.is_none()
+        && execution.stacks.is_empty()
+        && hang.node.is_some_and(|node| is_debuggable(resolved, node))
+    {
+        report.run.hung_without_stacks.clone_from(&hang.node_name);
+    }
+
     report.assertions = outcome.assertions.outcomes().cloned().collect();
     report.links = check::links(&outcome);
     report.run.left_topology = check::left_topology(&outcome);
@@ -257,6 +270,15 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.run.ended_at_violation = outcome.end_reason == EndReason::SafetyViolated;
     report.run.trace = execution.trace;
     report.run.virtual_time = execution.virtual_time;
+}
+
+/// Returns `true` if gdb can show the code of `node` in a replay. For a script, it would show the
+/// interpreter.
+fn is_debuggable(resolved: &Resolved, node: usize) -> bool {
+    match &resolved.nodes {
+        Nodes::Processes(all) => resolved.spec.sim() && is_compiled(&all[node].command.program),
+        Nodes::InProcess(_) => false,
+    }
 }
 
 /// Calls `work`, and logs the wall time that this step took.

@@ -34,7 +34,7 @@ pub(super) fn check(
     watcher: &mut dyn Watcher,
 ) -> CheckResult {
     let panics = std::mem::take(&mut execution.panics);
-    let stacks = std::mem::take(&mut execution.stacks);
+    let stacks = execution.stacks.clone();
     let unread_input = std::mem::take(&mut execution.unread_input);
     let virtual_time = execution.virtual_time.as_ref();
     let paused_threads = virtual_time.is_some_and(|time| time.paused_threads);

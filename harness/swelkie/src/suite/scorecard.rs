@@ -101,17 +101,13 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
     let mut table = Table::new(&titles, &["measured", "limit", ""], &rows);
     table.failed_rows = failed_rows;
     if results.tests.iter().any(|test| test.test.added.is_some()) {
-        table
-            .notes
-            .push("*: added to the original challenge, to catch mistakes that it can miss");
+        table.note("*: added to the original challenge, to catch mistakes that it can miss");
     }
     if has_several_values {
-        table
-            .notes
-            .push("measured: the worst value among a test's runs or, without a limit, among its valid runs");
+        table.note("measured: the worst value among a test's runs or, without a limit, among its valid runs");
     }
     if has_lower_bound {
-        table.notes.push(
+        table.note(
             "at least: the run ended while nodes were still sending; pass --recovery-fixed to count all",
         );
     }

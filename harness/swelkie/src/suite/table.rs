@@ -35,10 +35,14 @@ pub(super) struct Table {
     /// The number of columns at the left that contain text. The others contain numbers.
     pub text_columns: usize,
     /// The explanations below the table.
-    pub notes: Vec<&'static str>,
+    pub notes: Vec<String>,
 }
 
 impl Table {
+    pub(super) fn note(&mut self, text: &str) {
+        self.notes.push(text.to_owned());
+    }
+
     /// Creates a table from the titles of its columns of text and of numbers, and from `rows` with
     /// a cell for each title. Empty columns are omitted.
     pub(super) fn new(texts: &[&str], numbers: &[&str], rows: &[Vec<String>]) -> Table {

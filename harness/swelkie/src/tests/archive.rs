@@ -186,3 +186,49 @@ fn report_round_trips() {
     assert_eq!(read.len(), report.len());
     std::fs::remove_dir_all(options.store()).unwrap();
 }
+
+#[test]
+fn long_run_leaves_large_replies_to_the_history() {
+    let (_directory, archive) = run(|options| {
+        options.node_count = Some(2);
+        options.rate = Some(swelkie_engine::Rate::PerSecond(100.0));
+        options.time_limit = Some(Duration::from_secs(10));
+        options.journal_limit = Some(2 << 20);
+    });
+    assert!(archive.report.warnings.is_empty() && archive.report.has_followed_values());
+
+    let Tables {
+        operations,
+        messages,
+        ..
+    } = archive.tables(&Window::ALL, &mut |_, _| ());
+    assert!(messages.omissions.bodies > 0);
+    for row in messages.rows.iter().filter(|row| !row.has_body()) {
+        assert_eq!(messages.kinds[row.kind as usize], "read_ok");
+        assert!(row.request != NONE && row.wire_size > 1024, "{row:?}");
+    }
+    let read = operations.all.iter().find(|read| read.recovery).unwrap();
+    let values: Vec<u64> = serde_json::from_str(&operations.output(read).unwrap()).unwrap();
+    assert!(values.len() > 400);
+
+    // The replies that remain do not count toward the limit of the analysis.
+    let size = archive
+        .directory
+        .join("messages.jsonl")
+        .metadata()
+        .unwrap()
+        .len();
+    let mut stored = StoredValues::new(&archive, &operations);
+    assert!(
+        !stored
+            .trace(Selection::All, size * 9 / 10)
+            .unwrap()
+            .is_skipped()
+    );
+    assert!(
+        stored
+            .trace(Selection::All, size / 10)
+            .unwrap()
+            .is_skipped()
+    );
+}

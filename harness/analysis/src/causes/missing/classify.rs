@@ -22,7 +22,12 @@ use swelkie_store::report::Reason;
 
 use super::outages::{NodeOutage, NodeOutages};
 use crate::causes::MAX_BACKOFF_FACTOR;
-use crate::propagation::{Arrival, Attempts, Path, Propagation};
+use crate::propagation::{Arrival, Attempts, Hop, Path, Propagation};
+
+/// A message counts as a reaction to another if it is sent within this time: 20 ms.
+const REACTION_TIME: Nanos = 20_000_000;
+/// A value has lain still if it has reached no further node for this long: 1 s.
+const MIN_STANDSTILL: Nanos = 1_000_000_000;
 
 /// The reason why a value is missing on a node, according to the journal. Each variant is described
 /// at the [`Reason`] of the same name.
@@ -37,6 +42,7 @@ pub(super) enum LossCause {
     NotResumed,
     NotReplicated,
     NoRoute,
+    SentWhenRead,
     NeverSent,
     TooLate,
 }
@@ -50,6 +56,7 @@ impl LossCause {
             LossCause::NotResumed => Reason::NotResumed,
             LossCause::NotReplicated => Reason::NotReplicated,
             LossCause::NoRoute => Reason::NoRoute,
+            LossCause::SentWhenRead => Reason::SentWhenRead,
             LossCause::NeverSent => Reason::NeverSent,
             LossCause::TooLate => Reason::TooLate,
         }
@@ -70,6 +77,8 @@ pub(super) struct Evidence<'a> {
     pub is_unconfirmed: bool,
     /// `true` if the value was still reaching other nodes around the time of the final read.
     pub is_spreading: bool,
+    /// The hop that a final read set off.
+    pub prompted_hop: Option<Hop>,
     /// The endpoint to which the relevant dropped messages were addressed.
     pub dropped_at: Option<usize>,
     /// The outages that can have lost the value, or the one that stopped its sender or relay.
@@ -85,6 +94,7 @@ impl<'a> Evidence<'a> {
             last_returned: None,
             is_unconfirmed: false,
             is_spreading: false,
+            prompted_hop: None,
             dropped_at: None,
             outages: Vec::new(),
         }
@@ -108,6 +118,7 @@ struct Read {
     invoked: Nanos,
     completed: Nanos,
     incarnation: u32,
+    is_final: bool,
 }
 
 /// A connected set of endpoints (nodes and services) that were up but never received a value. See
@@ -166,6 +177,7 @@ impl<'a> Classifier<'a> {
                 invoked: read.invoked,
                 completed,
                 incarnation: read.incarnation,
+                is_final: read.phase == Phase::Final,
             });
             if read.phase == Phase::Final {
                 final_read_times[read.node] = Some(read.invoked);
@@ -198,7 +210,63 @@ impl<'a> Classifier<'a> {
             };
             all.push(evidence);
         }
+
+        // More time would not help a value that moves only because we read the nodes.
+        if all
+            .iter()
+            .any(|evidence| evidence.cause == LossCause::TooLate)
+            && let Some(hop) = self.prompted_hop(path)
+        {
+            for evidence in all
+                .iter_mut()
+                .filter(|each| each.cause == LossCause::TooLate)
+            {
+                evidence.cause = LossCause::SentWhenRead;
+                evidence.prompted_hop = Some(hop);
+            }
+        }
         all
+    }
+
+    /// Returns a hop for which the value had to wait until its sender was read. Returns `None` if
+    /// the value has made any progress of its own since the final reads began.
+    fn prompted_hop(&self, path: &Path) -> Option<Hop> {
+        let first_final_read = (0..self.reads.len())
+            .flat_map(|node| self.final_reads(node))
+            .map(|read| read.invoked)
+            .min()?;
+
+        let mut found = None;
+        let mut last_progress = self.end_of_faults.max(path.arrivals.first()?.at_ns);
+        let mut min_standstill = MIN_STANDSTILL;
+        for hop in self.propagation.hops(path.value_id) {
+            let sender = &path.arrivals[hop.parent];
+            let standstill = hop.sent.saturating_sub(last_progress);
+            let is_being_read = self
+                .final_reads(sender.endpoint)
+                .any(|read| (read.invoked..=read.completed + REACTION_TIME).contains(&hop.sent));
+
+            if hop.sent < first_final_read {
+                // A slow timer can fire during a read by chance, but its earlier hops were slow too.
+                min_standstill = min_standstill.max(2 * standstill);
+            } else if is_being_read && standstill >= min_standstill {
+                found = Some(hop);
+            } else if !is_being_read && standstill > REACTION_TIME {
+                return None;
+            }
+
+            let arrived = hop
+                .arrival
+                .map_or(Nanos::MAX, |index| path.arrivals[index].at_ns);
+            last_progress = last_progress.max(arrived);
+        }
+        found
+    }
+
+    /// Returns the successful final reads of an endpoint. A service has none.
+    fn final_reads(&self, endpoint: usize) -> impl Iterator<Item = &Read> {
+        let reads = self.reads.get(endpoint).into_iter().flatten();
+        reads.rev().take_while(|read| read.is_final)
     }
 
     /// Classifies a value that was never sent to `node`.
@@ -449,7 +517,28 @@ impl<'a> Classifier<'a> {
                 ..Evidence::new(node, LossCause::TooLate)
             };
         }
-        Evidence::blaming(node, LossCause::NotResumed, restart)
+        match restart {
+            Some(_) => Evidence::blaming(node, LossCause::NotResumed, restart),
+            None => Evidence::blaming(
+                node,
+                LossCause::NeverSent,
+                self.outage_of_only_recipient(path),
+            ),
+        }
+    }
+
+    /// If the value was passed on to only one node, such as a leader, and that node stayed down,
+    /// returns its last outage.
+    fn outage_of_only_recipient(&self, path: &Path) -> Option<&'a NodeOutage<'a>> {
+        let origin = path.arrivals.first()?.endpoint;
+        let mut recipients = (0..path.endpoints.len()).filter(|&index| {
+            let endpoint = &path.endpoints[index];
+            index != origin && (endpoint.latest.is_some() || endpoint.has_undelivered())
+        });
+        match (recipients.next(), recipients.next()) {
+            (Some(only), None) if self.outages.stayed_down(only) => self.outages.last(only),
+            _ => None,
+        }
     }
 
     /// Returns `true` if the value reached a new node so shortly before the final read of `node`

@@ -76,7 +76,8 @@ impl<'a> Group<'a> {
             LossCause::NotRetried => self.describe_not_retried(),
             LossCause::NotResumed | LossCause::NotReplicated => self.describe_failed_sender(),
             LossCause::NoRoute => self.describe_no_route(),
-            LossCause::NeverSent => self.describe_never_sent(),
+            LossCause::SentWhenRead => self.describe_sent_when_read(),
+            LossCause::NeverSent => self.describe_never_sent() + &self.describe_only_recipient(),
             LossCause::TooLate => self.describe_too_late(),
         };
         if self.propagation.is_ambiguous() {
@@ -114,7 +115,8 @@ impl<'a> Group<'a> {
     fn example(&self) -> Loss<'a> {
         let mut losses = self.losses();
         let best = match self.cause {
-            LossCause::NotStored | LossCause::NeverSent => losses.next(),
+            LossCause::NotStored | LossCause::SentWhenRead => losses.next(),
+            LossCause::NeverSent => losses.min_by_key(|loss| loss.evidence.outages.is_empty()),
             LossCause::TooLate => losses.min_by_key(|loss| !loss.evidence.is_spreading),
             // Prefer a value that the node is known to have had, with only one restart that can
             // have lost it, and on the node that acknowledged it.
@@ -163,8 +165,10 @@ impl<'a> Group<'a> {
     fn describe_missing(&self) -> String {
         let was_delivered = self.losses().any(|loss| loss.arrival().is_some());
         let verb = match self.cause {
-            LossCause::TooLate if was_delivered => "had not yet reached the last incarnation of",
-            LossCause::TooLate => "had not yet reached",
+            LossCause::TooLate | LossCause::SentWhenRead if was_delivered => {
+                "had not yet reached the last incarnation of"
+            }
+            LossCause::TooLate | LossCause::SentWhenRead => "had not yet reached",
             _ if was_delivered => "went missing on",
             _ => "never reached",
         };
@@ -259,6 +263,36 @@ impl<'a> Group<'a> {
             "{}, and no message containing {} was sent there",
             self.describe_missing(),
             self.pronoun()
+        )
+    }
+
+    /// Returns a further sentence if the example was passed on only to a node that stayed down.
+    fn describe_only_recipient(&self) -> String {
+        let loss = self.example();
+        let Some(outage) = loss.evidence.outages.first() else {
+            return String::new();
+        };
+        format!(
+            ". {} sent value {} only to {}, which {}",
+            loss.path.arrivals[0].to.as_str(),
+            short(&loss.path.value),
+            self.name(outage.node),
+            outage.describe(),
+        )
+    }
+
+    fn describe_sent_when_read(&self) -> String {
+        let loss = self.example();
+        let hop = loss.evidence.prompted_hop.expect("a read set off a hop");
+        let sender = &loss.path.arrivals[hop.parent];
+        format!(
+            "{} when the final reads were invoked. {} had value {} since {}, but the value lay \
+             still until that node was read at {}",
+            self.describe_missing(),
+            sender.to.as_str(),
+            short(&loss.path.value),
+            timestamp(sender.at_ns),
+            timestamp(hop.sent),
         )
     }
 

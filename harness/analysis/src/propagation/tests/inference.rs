@@ -150,7 +150,7 @@ fn skips_analysis_without_a_carrier() {
     let propagation = run.analyze();
     assert!(propagation.is_skipped());
     assert!(
-        propagation.warnings()[0].contains("cannot tell which fields"),
+        propagation.warnings()[0].contains("ever left the node"),
         "{:?}",
         propagation.warnings()
     );

@@ -19,7 +19,7 @@ use swelkie_store::ExitStatus;
 
 use super::conclusion::Conclusion;
 use super::evidence::is_better;
-use super::latency::{LatencySource, MEDIAN, Obstacle, obstacles};
+use super::latency::{LatencySource, MEDIAN, Obstacle};
 use super::{
     ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
     measure, messages_per_value, reach_with_range, reached_all, registry_entry, reports, spread,
@@ -440,12 +440,12 @@ impl Ranking<'_> {
             .positions(|node| ContenderOutcome::of(node) == ContenderOutcome::Failed);
         table.failed_rows = failed.map(|index| index + 1).collect();
         if figures.contains(&Figure::Reach) && self.has_losses() {
-            table.notes.push(
+            table.note(
                 "values that reached all: counted over all runs; other runs may lose more or fewer",
             );
         }
         if nodes.iter().any(|node| node.counts().completed() > 1) {
-            table.notes.push(match medium {
+            table.note(match medium {
                 Medium::Terminal => {
                     "messages, bytes and latencies are measured per run; the table shows the median of the runs"
                 }
@@ -455,20 +455,18 @@ impl Ranking<'_> {
             });
         }
         if figures.contains(&Figure::MessagesPerValue) {
-            table.notes.push(
+            table.note(
                 "messages per value: all messages between nodes, including those after the last broadcast",
             );
         }
         if figures.contains(&Figure::Metric(RankingMetric::Messages)) && self.spreads_values() {
-            table
-                .notes
-                .push("per op: per client operation, reads included, as the challenges count it");
+            table.note("per op: per client operation, reads included, as the challenges count it");
         }
         if figures
             .iter()
             .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))
         {
-            table.notes.push(match self.source {
+            table.note(match self.source {
                 LatencySource::Reads => "latency: the time from a broadcast until every read returns the value; lost values are left out",
                 LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
             });
@@ -478,28 +476,41 @@ impl Ranking<'_> {
             .flat_map(reports)
             .flat_map(|report| &report.propagation);
         if self.source == LatencySource::Messages && sources.any(|source| source.upper_bounds) {
-            table.notes.push("some latencies may be too high, because too few reads show which message delivers a value");
+            table.note("some latencies may be too high, because too few reads show which message delivers a value");
         }
-        // Explain missing latencies only if they come from reads. Rare reads and short runs are no
-        // obstacle to measuring by messages.
-        if self.source == LatencySource::Reads {
-            for obstacle in obstacles(nodes) {
-                table.notes.push(match obstacle {
-                    Obstacle::RareReads => {
-                        "some latencies are missing, because clients read too rarely to measure them; raise --rate"
-                    }
-                    Obstacle::ShortLoad => {
-                        "some latencies are missing, because the runs were too short to measure them; raise --time-limit"
-                    }
-                });
-            }
-        }
+        self.note_missing_latencies(&mut table);
         if self.kind == RankingKind::Comparison && nodes.iter().any(left_topology) {
-            table.notes.push(
+            table.note(
                 "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
             );
         }
         table
+    }
+
+    fn note_missing_latencies(&self, table: &mut Table) {
+        let nodes = &self.results.tests;
+        for (obstacle, reason) in [
+            (
+                Obstacle::NoRoutes,
+                "the messages do not show how values spread",
+            ),
+            (Obstacle::RareReads, "clients read too rarely; raise --rate"),
+            (
+                Obstacle::ShortLoad,
+                "the runs were too short; raise --time-limit",
+            ),
+        ] {
+            let affected = nodes
+                .iter()
+                .filter(|node| self.source.obstacles(node).any(|other| other == obstacle));
+            let names: Vec<String> = affected.map(|node| self.label(node)).collect();
+            if !names.is_empty() {
+                let names = list(&names, MAX_NAMED);
+                table.note(&format!(
+                    "latencies are missing for {names}, because {reason}"
+                ));
+            }
+        }
     }
 
     /// Returns a warning for each contender that, in every run, was set to sample so many peers

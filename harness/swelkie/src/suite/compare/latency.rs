@@ -35,9 +35,10 @@ pub(super) enum LatencySource {
     Messages,
 }
 
-/// The reason why reads did not measure a latency.
+/// The reason why a latency was not measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
+    NoRoutes,
     RareReads,
     ShortLoad,
 }
@@ -45,15 +46,36 @@ pub(super) enum Obstacle {
 impl LatencySource {
     /// Returns the source for a comparison of `nodes`.
     pub(super) fn choose(nodes: &[TestResults]) -> LatencySource {
-        // Use messages if every run has traced its values through them. Ignore a run in which no
-        // value reached all nodes, because it has no latency by either source.
-        let mut runs = nodes.iter().flat_map(reports);
-        if runs.all(|report| report.has_followed_values() || stable(report, None, MEDIAN).is_none())
-        {
-            LatencySource::Messages
-        } else {
+        let (traced, untraced): (Vec<_>, Vec<_>) = nodes
+            .iter()
+            .partition(|node| LatencySource::Messages.obstacles(node).next().is_none());
+
+        // Fall back on reads only if no other contender loses a figure that way.
+        let mut losses = traced
+            .into_iter()
+            .flat_map(|node| LatencySource::Reads.obstacles(node));
+        if !untraced.is_empty() && losses.next().is_none() {
             LatencySource::Reads
+        } else {
+            LatencySource::Messages
         }
+    }
+
+    /// Returns the reason for each latency of `node` that this source did not measure.
+    pub(super) fn obstacles(self, node: &TestResults) -> impl Iterator<Item = Obstacle> {
+        const FIGURES: [(Option<Priority>, &str); 5] = [
+            (None, MEDIAN),
+            (None, MAX),
+            (Some(Priority::Urgent), MEDIAN),
+            (Some(Priority::Normal), MEDIAN),
+            (Some(Priority::Bulk), MEDIAN),
+        ];
+
+        reports(node)
+            .flat_map(move |report| {
+                FIGURES.map(|(priority, quantile)| self.latency(report, priority, quantile))
+            })
+            .filter_map(Result::err)
     }
 
     /// Returns a `quantile` of the latency in milliseconds, of the values with `priority` or of all.
@@ -70,6 +92,10 @@ impl LatencySource {
             .time_to_all(priority, quantile)
             .filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some());
         if self == LatencySource::Messages {
+            // A run in which no value reached all nodes has no latency by either source.
+            if !report.has_followed_values() && stable(report, priority, MEDIAN).is_some() {
+                return Err(Obstacle::NoRoutes);
+            }
             return Ok(by_messages.map(millis));
         }
         let Some(by_reads) = stable(report, priority, quantile) else {
@@ -93,25 +119,6 @@ impl LatencySource {
             _ => Err(Obstacle::RareReads),
         }
     }
-}
-
-/// Returns the distinct reasons why reads did not measure some latency of `nodes`.
-pub(super) fn obstacles(nodes: &[TestResults]) -> Vec<Obstacle> {
-    let overall = [MEDIAN, MAX].map(|quantile| (None, quantile));
-    let by_priority = [Priority::Urgent, Priority::Normal, Priority::Bulk]
-        .map(|priority| (Some(priority), MEDIAN));
-
-    let mut obstacles = Vec::new();
-    for report in nodes.iter().flat_map(reports) {
-        for (priority, quantile) in overall.into_iter().chain(by_priority) {
-            if let Err(obstacle) = LatencySource::Reads.latency(report, priority, quantile)
-                && !obstacles.contains(&obstacle)
-            {
-                obstacles.push(obstacle);
-            }
-        }
-    }
-    obstacles
 }
 
 /// Returns a `quantile` of the latency as reads measure it: the time for which reads still missed a
