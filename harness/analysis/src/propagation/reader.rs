@@ -218,7 +218,7 @@ impl<'a> PropagationReader<'a> {
                 Appearances::new(query.history),
             ),
             message_counts: MessageCounts::default(),
-            traces: Traces::new(&selected, &query.history.values, endpoint_count),
+            traces: Traces::new(&selected, &query.history.values, &endpoints),
             endpoints,
             added,
             carriers: None,

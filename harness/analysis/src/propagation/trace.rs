@@ -16,6 +16,7 @@ use swelkie_engine::DropReason;
 use swelkie_protocol::NodeId;
 
 use super::arrivals::Delivery;
+use super::endpoints::Endpoints;
 
 /// The first delivery of a value to one incarnation of an endpoint.
 pub(super) struct TraceArrival {
@@ -198,7 +199,7 @@ pub(super) struct Traces {
 
 impl Traces {
     /// Creates an empty trace for each of the `selected` values, which may repeat.
-    pub(super) fn new(selected: &[ValueId], values: &ValueTable, endpoints: usize) -> Traces {
+    pub(super) fn new(selected: &[ValueId], values: &ValueTable, endpoints: &Endpoints) -> Traces {
         let mut traces = Vec::new();
         let mut indices = vec![None; values.len()];
         for &value in selected {
@@ -207,13 +208,13 @@ impl Traces {
                 traces.push(ValueTrace {
                     value,
                     text: values.text(value).to_owned(),
-                    arrivals: Vec::new(),
+                    arrivals: Vec::with_capacity(endpoints.nodes),
                     losses: Vec::new(),
                 });
             }
         }
         Traces {
-            inbound: vec![Inbound::default(); endpoints * traces.len()],
+            inbound: vec![Inbound::default(); endpoints.names.len() * traces.len()],
             traces,
             indices,
         }

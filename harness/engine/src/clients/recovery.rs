@@ -258,7 +258,13 @@ impl RecoveryPhase {
         // Without final reads, a round is one ordinary operation.
         let is_generated = step == 0 && !has_final_reads(operations.workload());
         let count_before = self.round.operations.len();
-        for node in nodes_to_read(operations, cluster) {
+        // Only the first step asks whether there are final reads. The answer takes time in
+        // proportion to the number of keys, and so does the number of steps.
+        let nodes = match step {
+            0 => nodes_to_read(operations, cluster),
+            _ => cluster.fleet.up_nodes().collect(),
+        };
+        for node in nodes {
             let slot = self.readers[node];
             let invocation = if is_generated {
                 operations.generate(slot)

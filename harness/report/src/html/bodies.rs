@@ -7,12 +7,10 @@ use std::ops::Range;
 use serde::Serialize;
 use swelkie_store::archive::{Bodies, Messages, Row};
 
-use super::columns::deflate_all;
+use super::columns::deflate;
 
 /// Target size of a block before compression. A block ends with the body that reaches this size.
 const BLOCK_BYTES: usize = 1 << 20;
-/// Number of blocks that are compressed in parallel.
-const BATCH_BLOCKS: usize = 8;
 
 /// The compressed bodies of as many messages as fit the size limit, starting from the first. Each
 /// message is a *row* of the run's table of messages.
@@ -100,25 +98,18 @@ impl Blocks {
     /// Adds blocks until `reader` ends or the next block would exceed `limit` bytes in total.
     fn fill(&mut self, reader: &mut BlockReader, limit: usize) {
         let mut total_bytes = 0;
-        loop {
-            let batch: Vec<RawBlock> = reader.take(BATCH_BLOCKS).collect();
-            if batch.is_empty() {
+        for block in reader {
+            let compressed = deflate(&block.bytes);
+            total_bytes += compressed.len();
+            if total_bytes > limit {
                 return;
             }
-
-            let parts: Vec<&[u8]> = batch.iter().map(|block| &block.bytes[..]).collect();
-            for (block, compressed) in batch.iter().zip(deflate_all(&parts)) {
-                total_bytes += compressed.len();
-                if total_bytes > limit {
-                    return;
-                }
-                self.ranges.push(BlockRange {
-                    row: block.rows.start,
-                    bytes: block.bytes.len(),
-                });
-                self.blocks.push(compressed);
-                self.end = block.rows.end;
-            }
+            self.ranges.push(BlockRange {
+                row: block.rows.start,
+                bytes: block.bytes.len(),
+            });
+            self.blocks.push(compressed);
+            self.end = block.rows.end;
         }
     }
 }

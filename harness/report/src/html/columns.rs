@@ -28,10 +28,6 @@ const LEVEL: i32 = 3;
 /// The base-2 logarithm of the window size. This is the maximum of DEFLATE.
 const WINDOW_BITS: u8 = 15;
 
-/// Inputs smaller than this are compressed on the calling thread, because starting a thread would
-/// take longer than it saves.
-const MIN_PARALLEL_BYTES: usize = 256 << 10;
-
 /// A set of named columns.
 #[derive(Default)]
 pub(crate) struct Columns(BTreeMap<String, Column>);
@@ -39,6 +35,7 @@ pub(crate) struct Columns(BTreeMap<String, Column>);
 struct Column {
     coding: Coding,
     count: usize,
+    /// The contents. They are compressed at once, so that only one column at a time is large.
     bytes: Vec<u8>,
 }
 
@@ -105,7 +102,7 @@ impl Columns {
         let column = Column {
             coding: Coding::Bytes,
             count: bytes.len(),
-            bytes,
+            bytes: deflate(&bytes),
         };
         self.0.insert(name.to_owned(), column);
         self.add_plain(&format!("{name}.length"), lengths);
@@ -122,7 +119,7 @@ impl Columns {
         let column = Column {
             coding,
             count,
-            bytes,
+            bytes: deflate(&bytes),
         };
         self.0.insert(name.to_owned(), column);
     }
@@ -133,19 +130,16 @@ impl Columns {
         self,
         build_header: impl FnOnce(BTreeMap<String, ColumnRange>) -> Vec<u8>,
     ) -> Vec<u8> {
-        let parts: Vec<&[u8]> = self.0.values().map(|column| &column.bytes[..]).collect();
-        let packed = deflate_all(&parts);
-
         let mut directory = BTreeMap::new();
         let mut offset = 0;
-        for ((name, column), bytes) in self.0.iter().zip(&packed) {
+        for (name, column) in &self.0 {
             let entry = ColumnRange {
                 coding: column.coding,
                 count: column.count,
                 offset,
-                bytes: bytes.len(),
+                bytes: column.bytes.len(),
             };
-            offset += bytes.len();
+            offset += column.bytes.len();
             directory.insert(name.clone(), entry);
         }
 
@@ -156,8 +150,8 @@ impl Columns {
         let mut container = Vec::with_capacity(length_prefix.len() + header.len() + offset);
         container.extend_from_slice(&length_prefix);
         container.extend_from_slice(&header);
-        for bytes in &packed {
-            container.extend_from_slice(bytes);
+        for column in self.0.values() {
+            container.extend_from_slice(&column.bytes);
         }
         container
     }
@@ -168,23 +162,8 @@ thread_local! {
     static COMPRESSOR: RefCell<Deflate> = RefCell::new(Deflate::new(LEVEL, false, WINDOW_BITS));
 }
 
-/// Compresses each part independently. Large parts are compressed in parallel.
-pub(crate) fn deflate_all(parts: &[&[u8]]) -> Vec<Vec<u8>> {
-    let mut packed = vec![Vec::new(); parts.len()];
-    std::thread::scope(|scope| {
-        for (part, packed) in parts.iter().zip(&mut packed) {
-            if part.len() < MIN_PARALLEL_BYTES {
-                *packed = deflate(part);
-            } else {
-                scope.spawn(move || *packed = deflate(part));
-            }
-        }
-    });
-    packed
-}
-
 /// Compresses to raw DEFLATE, which browsers read with `DecompressionStream("deflate-raw")`.
-fn deflate(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn deflate(bytes: &[u8]) -> Vec<u8> {
     COMPRESSOR.with_borrow_mut(|compressor| {
         compressor.reset();
         let mut out = vec![0; compress_bound(bytes.len())];

@@ -9,7 +9,7 @@ use swelkie_faults::FaultKind;
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
 use swelkie_store::KeyMetric;
-use swelkie_store::archive::{Archive, Messages, Operations, Tables, Window};
+use swelkie_store::archive::{Archive, Messages, Operations, Window};
 use swelkie_store::regular_file;
 use swelkie_store::report::{MergedTrace, Report};
 
@@ -124,7 +124,7 @@ impl ReportData {
     /// Reads and encodes a run. Data that is missing or exceeds a limit is noted in `omissions`.
     pub(super) fn read(archive: &Archive, options: &HtmlOptions) -> ReportData {
         let mut omissions = Vec::new();
-        let records = Records::read(archive, options, &mut omissions);
+        let mut records = Records::read(archive, options, &mut omissions);
         records.note_unselected_messages(options.window, &mut omissions);
         records.note_missing_records(&mut omissions);
         records.note_missing_bodies(&mut omissions);
@@ -166,7 +166,7 @@ struct Records<'a> {
     messages: Messages,
     blocks: Blocks,
     events: Events,
-    /// The paths of values, if the workload propagates values.
+    /// The paths of values, once they have been traced.
     paths: Option<ValuePaths>,
 }
 
@@ -177,34 +177,23 @@ impl<'a> Records<'a> {
         options: &HtmlOptions,
         omissions: &mut Vec<String>,
     ) -> Records<'a> {
-        let (
-            events,
-            Tables {
-                operations,
-                messages,
-                errors,
-            },
-        ) = Events::read(archive, options);
-        for error in errors {
+        let (events, tables) = Events::read(archive, options);
+        for error in tables.errors {
             omissions.push(format!("Some records are omitted: cannot read {error}."));
         }
 
-        let propagates = archive.report.spec.workload_properties().propagates;
-        let paths =
-            propagates.then(|| ValuePaths::read(archive, &operations, options.journal_bytes));
-        let blocks = Blocks::read(&messages, options.body_bytes);
         Records {
             archive,
-            operations,
-            messages,
-            blocks,
+            blocks: Blocks::read(&tables.messages, options.body_bytes),
+            operations: tables.operations,
+            messages: tables.messages,
             events,
-            paths,
+            paths: None,
         }
     }
 
     /// Encodes everything but the message bodies as a container of columns.
-    fn encode(&self, options: &HtmlOptions, omissions: &mut Vec<String>) -> Vec<u8> {
+    fn encode(&mut self, options: &HtmlOptions, omissions: &mut Vec<String>) -> Vec<u8> {
         let mut columns = Columns::default();
         let mut endpoints = Endpoints::new(self.archive.report.nodes(), &self.messages);
 
@@ -222,7 +211,15 @@ impl<'a> Records<'a> {
             ));
         }
 
-        self.events.add(&mut columns, &mut endpoints);
+        // Free the events before tracing the values, because both take much memory in a long run.
+        std::mem::take(&mut self.events).add(&mut columns, &mut endpoints);
+        if self.archive.report.spec.workload_properties().propagates {
+            self.paths = Some(ValuePaths::read(
+                self.archive,
+                &self.operations,
+                options.journal_bytes,
+            ));
+        }
         let propagation = self.paths.as_ref().map(|paths| {
             let rows = RowIndex::new(&self.messages.rows);
             paths.add(
