@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use swelkie_protocol::text::{list, short};
 
 use super::ACKNOWLEDGED_LOST;
@@ -400,9 +401,10 @@ impl EvidenceWriter<'_> {
                 sent.push(value);
             }
         }
-        let hint = match reads_of_node {
-            1 => "\nit was the first read of that node, so look for data left from an earlier run",
-            _ => "",
+        let hint = if reads_of_node == 1 && returned.iter().unique().count() > sent.len() {
+            "\nit was the first read of that node, so look for data left from an earlier run"
+        } else {
+            ""
         };
         format!(
             "\nthat read returned {}, when clients had sent {}{hint}",

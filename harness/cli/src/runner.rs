@@ -337,6 +337,7 @@ impl<'a> Runner<'a> {
                 },
             )?;
         }
+        self.reporter.finish(results.exit_status);
 
         if let Some(slot) = slot {
             slot.save(|store| suite::page(results, store));
@@ -364,6 +365,7 @@ impl<'a> Runner<'a> {
                 write_page_path(out, "report", page.as_deref());
             },
         )?;
+        self.reporter.finish(ranking.results.exit_status);
 
         if let Some(slot) = slot {
             slot.save(|store| ranking.page(store));
@@ -382,13 +384,12 @@ impl<'a> Runner<'a> {
             .collect()
     }
 
-    /// Completes the CI reports of the published `results`, then shrinks the first invalid run if
-    /// requested. Returns the exit status.
+    /// Shrinks the first invalid run of the published `results`, if requested. Returns the exit
+    /// status.
     pub(crate) fn finish(self, results: &Results) -> Result<ExitStatus> {
         let should_shrink = self.arguments.shrink && self.signals.received().is_none();
         let harness = self.harness;
         let jobs = self.arguments.jobs;
-        self.reporter.finish(results.exit_status);
 
         // Look for a run that is invalid and did not meet its test's expectation. A run that was
         // expected to be invalid is not shrunk.
@@ -425,7 +426,7 @@ impl<'a> PageSlot<'a> {
 
     /// Saves the page that `render` returns for the store.
     fn save(self, render: impl FnOnce(&Path) -> Page) {
-        // First render the HTML reports of runs that a signal has postponed, because the page links
+        // First render the HTML reports of runs that have been postponed, because the page links
         // only to reports that exist.
         signals::render_postponed();
         if let Err(error) = render(self.store).save(&self.directory) {

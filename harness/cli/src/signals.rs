@@ -41,7 +41,7 @@ pub(crate) fn restore_default_sigint() {
     unsafe { libc::signal(SIGINT, libc::SIG_DFL) };
 }
 
-/// Renders the HTML reports of runs that a signal has postponed. Call this after printing the results.
+/// Renders the HTML reports that have been postponed. Call this after printing the results.
 pub(crate) fn render_postponed() {
     terminal::warn_all(&INTERRUPT.render_postponed());
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use swelkie::internal::{Plan, render_html};
+use swelkie::internal::{Plan, postpone_html};
 use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
@@ -17,7 +17,7 @@ use crate::error::{error_message, exit_status};
 use crate::plan::format_plan;
 use crate::progress::RunProgress;
 use crate::reporter::Reporter;
-use crate::signals::Signals;
+use crate::signals::{self, Signals};
 use crate::{environment, maelstrom, print, shrink, sweep, terminal};
 
 /// The text at the end of `swelkie test --help`.
@@ -132,7 +132,7 @@ fn run_once(
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     let name = name(spec);
-    let mut report = match execute(spec, harness, arguments.runner.quiet) {
+    let report = match execute(spec, harness, arguments.runner.quiet) {
         Ok(report) => report,
         Err(error) => {
             // A run that could not be executed still appears in the CI reports.
@@ -152,10 +152,11 @@ fn run_once(
     let directory = report.run.directory.clone();
     let case = Case::from_report(name, report.clone());
     reporter.add([case.clone()]);
+    postpone_html(report, harness);
     print_report(&case, arguments, reporter)?;
     announce_results_file(directory.as_deref(), arguments, harness)?;
     reporter.finish(status);
-    terminal::warn_all(&render_html(&mut report, harness));
+    signals::render_postponed();
 
     match directory {
         Some(directory) if arguments.runner.shrink && status == ExitStatus::Failure => {
@@ -165,7 +166,7 @@ fn run_once(
     }
 }
 
-/// Executes a run, and shows its progress. Leaves [`render_html`] to the caller.
+/// Executes a run, and shows its progress. Leaves the HTML report to the caller.
 pub(crate) fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<Report> {
     let plan = Plan::with_harness(spec, harness)?;
     environment::warn_about_dropped([spec], harness);

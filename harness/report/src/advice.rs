@@ -17,8 +17,8 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
              the retries of another."
         }
         Reason::SentWhenRead => {
-            "the node lacks a timer, and gossips only when a message arrives. Gossip from a timer \
-             or another thread, so that values also spread while the clients are silent."
+            "the node lacks a timer, or its timer is slower than the recovery. Gossip regularly \
+             from a timer or another thread, so that values also spread while no message arrives."
         }
         Reason::TooLate => {
             "the values spread too slowly. Gossip more often, or pass a longer `--recovery` to \

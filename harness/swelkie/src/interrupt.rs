@@ -34,8 +34,8 @@ const STACK_SIZE: usize = 8 << 20;
 /// A function that renders reports, and returns a warning for each that has failed.
 type Rendering = Box<dyn FnOnce() -> Vec<String> + Send>;
 
-/// Records whether a signal has asked this process to end. After a signal, it also holds the
-/// rendering of reports, which is postponed until the process has printed its results.
+/// Records whether a signal has asked this process to end. It also holds the reports whose
+/// rendering is postponed until the process has printed its results.
 #[derive(Default)]
 pub struct Interrupt {
     /// The number of the first signal, or 0.
@@ -72,7 +72,7 @@ impl Interrupt {
         (signal != 0).then_some(signal)
     }
 
-    /// Renders the reports that the signal has postponed. Returns a warning for each that has failed.
+    /// Renders the reports that have been postponed. Returns a warning for each that has failed.
     pub fn render_postponed(&self) -> Vec<String> {
         let mut postponed = self
             .postponed
@@ -92,13 +92,17 @@ impl Interrupt {
             }
             render = Box::new(|| task.join());
         }
+        self.postpone(render);
+        Ok(Vec::new())
+    }
 
+    /// Leaves `render` to [`Interrupt::render_postponed`].
+    pub(crate) fn postpone(&self, render: Rendering) {
         let mut postponed = self
             .postponed
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         postponed.push(render);
-        Ok(Vec::new())
     }
 
     /// Calls `work` on another thread, and forwards its updates to `watcher`. Abandons the work if

@@ -147,7 +147,7 @@ pub mod internal {
     pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
     pub use crate::interrupt::Interrupt;
     pub use crate::plan::{Plan, ValueLabels, check_models, model_program, node_command};
-    pub use crate::run::render_html;
+    pub use crate::run::postpone_html;
     pub use crate::stored::{
         MissingInitialData, changed_initial_data, check_registered, stored_harness, stored_spec,
         update_moved_run,

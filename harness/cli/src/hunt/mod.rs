@@ -306,6 +306,7 @@ pub(crate) fn publish(
             }
         },
     )?;
+    runner.reporter.finish(results.exit_status);
 
     // First render the HTML reports of runs that a signal has postponed, because the page links
     // only to reports that exist.
@@ -314,7 +315,6 @@ pub(crate) fn publish(
     if let Err(error) = directory.and_then(|directory| page.save(&directory)) {
         warn_about_page(spec.store(), &error);
     }
-    runner.reporter.finish(results.exit_status);
 
     if let Some(error) = error_of(report) {
         return Err(error);

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use itertools::Itertools as _;
-use swelkie::internal::{Plan, render_html};
+use swelkie::internal::{Plan, postpone_html};
 use swelkie::{
     Concurrency, ExitStatus, Harness, InputFile, Keep, LatencyDistribution, LatencyShape, Rate,
     Report, RunError, RunSpec, Seed, TopologyChoice, UsageError, Validity,
@@ -399,13 +399,13 @@ impl FailedRun {
     /// Repeats the run with its records, and prints its summary. Returns the exit status.
     pub(super) fn report(&self, harness: &Harness) -> Result<ExitStatus> {
         let quiet = true;
-        let mut report = test::execute(&self.spec, harness, quiet)?;
+        let report = test::execute(&self.spec, harness, quiet)?;
 
         let color = terminal::color_on_stdout();
         let width = terminal::stdout_width().unwrap_or(usize::MAX);
         eprintln!("{}:", safe(&self.to_string()));
         print(&wrapped_summary(&report, color, width, Detail::Brief))?;
-        terminal::warn_all(&render_html(&mut report, harness));
+        postpone_html(report.clone(), harness);
 
         // Never report success, even if a nondeterministic program passes this time, because the
         // search has ended without an answer.

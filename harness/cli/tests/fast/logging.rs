@@ -54,16 +54,21 @@ fn debug_shows_pids_and_escapes_stderr() {
 
 #[test]
 fn verdict_comes_before_the_html_report() {
+    assert_printed_before_rendering("", "Valid: ");
+    assert_printed_before_rendering("--stress-count 1 --keep all", "Passed");
+}
+
+fn assert_printed_before_rendering(flags: &str, verdict: &str) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("output");
     let file = fs::File::create(&path).unwrap();
-    let arguments =
-        Vec::from_iter("test -w echo --builtin echo --sim --time-limit 5 -v".split(' '));
+    let line = format!("test -w echo --builtin echo --sim --time-limit 5 -v {flags}");
+    let arguments = Vec::from_iter(line.split_whitespace());
     let mut command = command(directory.path(), &arguments);
     command.stdout(file.try_clone().unwrap()).stderr(file);
     assert!(command.status().unwrap().success());
 
     let output = fs::read_to_string(path).unwrap();
     let (before, _) = output.split_once("rendering finished").unwrap();
-    assert!(before.contains("Valid: "), "{output}");
+    assert!(before.contains(verdict), "{output}");
 }

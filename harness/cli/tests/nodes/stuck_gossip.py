@@ -3,6 +3,7 @@
 
 - `no-timer` looks at the clock only after it has handled a message.
 - `slow-timer` gossips to the next node of a ring every 5 s.
+- `no-timer-ring` combines these two flaws.
 - `leader` sends everything through n0.
 - `leftovers` starts with values that nobody has sent.
 """
@@ -14,8 +15,9 @@ import sys
 import time
 
 flaw = sys.argv[1]
-values = {1000, 1001} if flaw == "leftovers" else set()
-interval = 5 if flaw == "slow-timer" else 0.5
+values = set(range(1000, 1020)) if flaw == "leftovers" else set()
+is_ring = flaw in ("slow-timer", "no-timer-ring")
+interval = 0.5 if flaw == "leader" else 5
 node = None
 peers = []
 
@@ -36,7 +38,7 @@ def handle(message):
         node = body["node_id"]
         index = body["node_ids"].index(node)
         peers = body["node_ids"][index + 1 :] + body["node_ids"][:index]
-        if flaw == "slow-timer":
+        if is_ring:
             peers = peers[:1]
         elif flaw == "leader" and node != "n0":
             peers = ["n0"]
@@ -50,7 +52,7 @@ def handle(message):
 due = time.monotonic() + interval
 partial_line = b""
 while True:
-    timeout = None if flaw == "no-timer" else max(0, due - time.monotonic())
+    timeout = None if flaw.startswith("no-timer") else max(0, due - time.monotonic())
     if select.select([0], [], [], timeout)[0]:
         data = os.read(0, 65536)
         if not data:

@@ -43,10 +43,26 @@ fn value_that_moves_only_when_read_is_not_slow() {
 
 #[test]
 #[ignore = "slow"]
+fn value_that_moves_one_hop_with_each_round_of_reads_is_not_slow() {
+    let text = stuck_gossip(
+        "no-timer-ring",
+        "--recovery 60 --node-count 8 --latency 100",
+    );
+    assert!(
+        text.contains("lacks a timer") && !text.contains("too slowly"),
+        "{text}"
+    );
+}
+
+#[test]
+#[ignore = "slow"]
 fn slow_timer_is_not_taken_for_a_missing_one() {
     // With 13 s of recovery, the timer fires just as the nodes are read.
     for flags in ["", "--recovery-fixed --recovery 13"] {
-        let text = stuck_gossip("slow-timer", flags);
+        let text = stuck_gossip(
+            "slow-timer",
+            &format!("--node-count 8 --latency 100 {flags}"),
+        );
         assert!(
             text.contains("too slowly") && !text.contains("lacks a timer"),
             "{text}"
@@ -92,7 +108,7 @@ fn tabs_in_the_log_of_a_crash_are_expanded() {
 #[ignore = "slow"]
 fn hung_executable_gets_a_command_for_gdb() {
     // This node answers `init` and the first request.
-    let script = r#"$| = 1; for (1, 2) { $_ = <>; s/"src"/"to"/; s/"dest"/"src"/; s/"to"/"dest"/;
+    let script = r#"$| = 1; for $n (1, 2) { $_ = <>; s/"src"/"to"/; s/"dest"/"src"/; s/"to"/"dest"/;
         s/"type":"\w+/$&_ok/; s/msg_id/in_reply_to/; print } 1 while <>"#;
     let text = output(
         "test -w echo --node-count 1 --rate 20",

@@ -110,17 +110,18 @@ pub fn resolve_program(
     path: Option<&OsStr>,
 ) -> Result<PathBuf, ProgramError> {
     let found = find(name, caller_dir, path)?;
+    if is_source_code(&found) {
+        return Err(ProgramError::SourceCode(found));
+    }
     if !is_executable(&found) {
-        if is_source_code(&found) {
-            return Err(ProgramError::SourceCode(found));
-        }
         return Err(ProgramError::NotExecutable(found));
     }
     check_format(&found)?;
     Ok(found)
 }
 
-/// Returns `true` if `file` is in a compiled language, and has no shebang line that would run it.
+/// Returns `true` if `file` is in a compiled language, unless its first line names a program that
+/// runs it, as `#!/usr/bin/env rust-script` and `//usr/bin/env go run` do.
 fn is_source_code(file: &Path) -> bool {
     const EXTENSIONS: [&str; 12] = [
         "c", "cc", "cpp", "cs", "go", "hs", "java", "kt", "rs", "scala", "swift", "zig",
@@ -128,7 +129,11 @@ fn is_source_code(file: &Path) -> bool {
 
     let extension = file.extension().and_then(OsStr::to_str);
     extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
-        && check_format(file).is_err()
+        && fs::read_to_string(file).is_ok_and(|text| {
+            text.lines()
+                .next()
+                .is_some_and(|line| !line.starts_with("#!") && !line.contains("bin/"))
+        })
 }
 
 /// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use

@@ -6,7 +6,7 @@ use serde::Serialize;
 use swelkie_checkers::assertion::{Assertion, Operand};
 use swelkie_checkers::{Nanos, ValueId};
 use swelkie_faults::FaultKind;
-use swelkie_protocol::text::grouped;
+use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::timestamp;
 use swelkie_store::KeyMetric;
 use swelkie_store::archive::{Archive, Messages, Operations, Window};
@@ -361,8 +361,8 @@ impl<'a> Records<'a> {
         for (file, lines) in malformed {
             if lines > 0 {
                 omissions.push(format!(
-                    "Skipped {} lines of {file} that are not valid records.",
-                    grouped(lines)
+                    "Skipped {} of {file}.",
+                    counted(lines, "malformed line", "malformed lines")
                 ));
             }
         }

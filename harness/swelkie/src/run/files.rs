@@ -17,6 +17,7 @@ use super::timed;
 use crate::harness::Harness;
 use crate::host;
 use crate::inputs::StoredInputs;
+use crate::interrupt::Interrupt;
 use crate::plan::{Nodes, Resolved};
 
 /// The store of one run.
@@ -199,17 +200,17 @@ impl<'a> RunFiles<'a> {
 }
 
 /// Renders the HTML report of a stored run, if `report` has a path for it. A signal
-/// [postpones](crate::interrupt::Interrupt::render_postponed) the rendering.
+/// [postpones](Interrupt::render_postponed) the rendering.
 ///
 /// If the rendering fails, records that in `report` and in `results.json`, and returns a warning.
-pub fn render_html(report: &mut Report, harness: &Harness) -> Vec<String> {
+pub(crate) fn render_html(report: &mut Report, interrupt: Option<&Interrupt>) -> Vec<String> {
     let (Some(directory), Some(_)) = (&report.run.directory, &report.run.report) else {
         return Vec::new();
     };
     let archive = Archive::new(directory.clone(), report.clone());
     let render = move || timed("rendering", || render::html(&archive));
 
-    let errors = match harness.interrupt {
+    let errors = match interrupt {
         Some(interrupt) => interrupt.render(Box::new(render)).unwrap_or_else(|error| {
             vec![format!("failed to generate {}: {error}", render::REPORT)]
         }),
@@ -222,6 +223,15 @@ pub fn render_html(report: &mut Report, harness: &Harness) -> Vec<String> {
         _ = Store::reopen(Some(directory.clone())).write_results(report);
     }
     errors
+}
+
+/// Leaves the HTML report of a stored run to [`Interrupt::render_postponed`], which a command calls
+/// after it has printed its results. For a user of the library, renders the report at once.
+pub fn postpone_html(mut report: Report, harness: &Harness) {
+    match harness.interrupt {
+        Some(interrupt) => interrupt.postpone(Box::new(move || render_html(&mut report, None))),
+        None => _ = render_html(&mut report, None),
+    }
 }
 
 /// Creates the store of a run: on disk, buffered in memory, or disabled.

@@ -36,7 +36,8 @@ use crate::harness::Harness;
 use crate::interrupt::Completion;
 use crate::plan::{Nodes, Plan, Resolved};
 
-pub use self::files::render_html;
+pub use self::files::postpone_html;
+pub(crate) use self::files::render_html;
 
 /// The maximum number of events for which an interrupted run still renders its HTML report. A
 /// larger report would keep the user waiting, and `swelkie report` can render it later.
@@ -69,13 +70,13 @@ impl Plan {
     /// # Errors
     /// Returns an error if the harness itself fails. Records written until then remain on disk.
     pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
-        let harness = self.resolved.harness.clone();
+        let interrupt = self.resolved.harness.interrupt;
         let mut report = self.run_to_verdict(watcher)?;
-        render_html(&mut report, &harness);
+        render_html(&mut report, interrupt);
         Ok(report)
     }
 
-    /// Like [`Plan::run`], but leaves [`render_html`] to the caller, who can announce the verdict
+    /// Like [`Plan::run`], but leaves the HTML report to the caller, who can announce the verdict
     /// first.
     ///
     /// # Errors

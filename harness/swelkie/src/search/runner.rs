@@ -75,7 +75,7 @@ impl Runner for Harness {
             stored.run.render_errors =
                 render::junit(&Archive::new(directory.clone(), stored.clone()));
             Store::reopen(Some(directory)).write_results(stored)?;
-            render_html(stored, self);
+            render_html(stored, self.interrupt);
         }
         Ok(())
     }

@@ -17,8 +17,9 @@ use swelkie_store::{ExitStatus, RunError};
 use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
 use super::queue::{Deadline, Job, RunQueue};
 use super::{RunOutcome, RunResult, RunSummary, TestCase};
+use crate::harness::Harness;
 use crate::plan::Plan;
-use crate::run::render_html;
+use crate::run::{postpone_html, render_html};
 
 /// The maximum number of full reports of failed runs to keep per test, unless all reports are
 /// requested.
@@ -61,11 +62,21 @@ pub(crate) struct Worker<'a, 'r> {
 impl Worker<'_, '_> {
     /// Executes runs until the queue is empty or the suite is canceled.
     pub(crate) fn work(&self, sender: &Sender<WorkerEvent>) {
+        // The latest run's HTML report waits until its verdict has been passed on. If no run
+        // follows, it also waits for the verdict of the suite.
+        let mut unrendered: Option<(Report, &Harness)> = None;
         while self.cancellation.signal().is_none() {
             let Some(job) = lock(self.queue).next() else {
-                return;
+                break;
             };
-            let (outcome, unrendered) = self.execute(&job, sender);
+            if let Some((mut report, harness)) = unrendered {
+                for error in render_html(&mut report, harness.interrupt) {
+                    _ = sender.send(WorkerEvent::Line(format!("warning: {error}")));
+                }
+            }
+
+            let (outcome, report) = self.execute(&job, sender);
+            unrendered = report.map(|report| (report, &self.tests[job.test].harness));
             let run = RunResult {
                 test: job.test,
                 seed: job.seed,
@@ -85,15 +96,11 @@ impl Worker<'_, '_> {
                 result: run,
             });
             if sender.send(WorkerEvent::Finished(finished)).is_err() {
-                return;
+                break;
             }
-
-            // Render the HTML report only now, so that the verdict does not wait for it.
-            if let Some(mut report) = unrendered {
-                for error in render_html(&mut report, &self.tests[job.test].harness) {
-                    _ = sender.send(WorkerEvent::Line(format!("warning: {error}")));
-                }
-            }
+        }
+        if let Some((report, harness)) = unrendered {
+            postpone_html(report, harness);
         }
     }
 

@@ -118,6 +118,7 @@ struct Read {
     invoked: Nanos,
     completed: Nanos,
     incarnation: u32,
+    /// `true` for a read of any round of the recovery phase.
     is_final: bool,
 }
 
@@ -177,7 +178,7 @@ impl<'a> Classifier<'a> {
                 invoked: read.invoked,
                 completed,
                 incarnation: read.incarnation,
-                is_final: read.phase == Phase::Final,
+                is_final: matches!(read.phase, Phase::Recovery | Phase::Final),
             });
             if read.phase == Phase::Final {
                 final_read_times[read.node] = Some(read.invoked);
@@ -527,8 +528,8 @@ impl<'a> Classifier<'a> {
         }
     }
 
-    /// If the value was passed on to only one node, such as a leader, and that node stayed down,
-    /// returns its last outage.
+    /// If the value was sent to only one node, such as a leader, which never received it and stayed
+    /// down, returns the last outage of that node.
     fn outage_of_only_recipient(&self, path: &Path) -> Option<&'a NodeOutage<'a>> {
         let origin = path.arrivals.first()?.endpoint;
         let mut recipients = (0..path.endpoints.len()).filter(|&index| {
@@ -536,7 +537,11 @@ impl<'a> Classifier<'a> {
             index != origin && (endpoint.latest.is_some() || endpoint.has_undelivered())
         });
         match (recipients.next(), recipients.next()) {
-            (Some(only), None) if self.outages.stayed_down(only) => self.outages.last(only),
+            (Some(only), None)
+                if self.outages.stayed_down(only) && path.endpoints[only].latest.is_none() =>
+            {
+                self.outages.last(only)
+            }
             _ => None,
         }
     }

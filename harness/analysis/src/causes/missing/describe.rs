@@ -286,7 +286,7 @@ impl<'a> Group<'a> {
         let hop = loss.evidence.prompted_hop.expect("a read set off a hop");
         let sender = &loss.path.arrivals[hop.parent];
         format!(
-            "{} when the final reads were invoked. {} had value {} since {}, but the value lay \
+            "{} when the final reads were invoked. {} received value {} at {}, but the value lay \
              still until that node was read at {}",
             self.describe_missing(),
             sender.to.as_str(),
