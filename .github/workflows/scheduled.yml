@@ -31,6 +31,18 @@ jobs:
       - name: Build the template for strategies as its own crate
         run: BUILD=1 nodes/templates/tests/strategy.sh target/release/swelkie
 
+  # The guide's page "Benchmarks" has the usual total. Any change to the random numbers moves it by a
+  # few hunts, so the minimum leaves room for bad luck.
+  hunts:
+    name: Hunts for seeded bugs
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo build --release --locked --examples -p swelkie-nodes
+      - run: cargo bench --locked -p swelkie-cli --bench hunt -- --seeds 3 --runs 40 --min-found 91
+
   property-tests:
     name: Full-size tests with a fresh seed
     runs-on: ubuntu-24.04
