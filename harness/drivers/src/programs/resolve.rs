@@ -126,14 +126,12 @@ fn is_source_code(file: &Path) -> bool {
     const EXTENSIONS: [&str; 12] = [
         "c", "cc", "cpp", "cs", "go", "hs", "java", "kt", "rs", "scala", "swift", "zig",
     ];
+    const SCRIPT_STARTS: [&str; 5] = ["#!/", "#! /", "//usr/", "///usr/", "//bin/"];
 
     let extension = file.extension().and_then(OsStr::to_str);
     extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
-        && fs::read_to_string(file).is_ok_and(|text| {
-            text.lines()
-                .next()
-                .is_some_and(|line| !line.starts_with("#!") && !line.contains("bin/"))
-        })
+        && fs::read_to_string(file)
+            .is_ok_and(|text| !SCRIPT_STARTS.iter().any(|start| text.starts_with(start)))
 }
 
 /// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
@@ -394,6 +392,7 @@ mod tests {
     #[test]
     fn source_code_needs_a_compiler_unless_it_is_a_script() {
         let dir = tempfile::tempdir().unwrap();
+        write_file(dir.path(), "echo.rs", b"#![allow(unused)]\n", 0o755);
         write_file(dir.path(), "main.go", b"package main\n", 0o644);
         write_file(
             dir.path(),
@@ -403,6 +402,7 @@ mod tests {
         );
 
         let error = |name: &str| resolve_program(name.as_ref(), dir.path(), None).unwrap_err();
+        assert!(matches!(error("echo.rs"), ProgramError::SourceCode(_)));
         assert!(matches!(error("main.go"), ProgramError::SourceCode(_)));
         assert!(matches!(error("main.rs"), ProgramError::NotExecutable(_)));
     }

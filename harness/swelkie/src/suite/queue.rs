@@ -69,6 +69,23 @@ impl QueuedTest {
         }
     }
 
+    /// Returns `true` if `test` has a run left, and the time to start it.
+    fn has_next(&self, test: &TestCase) -> bool {
+        // Always start the first run and the seeds that the test sets itself, however short the
+        // duration is.
+        let is_required = self.started == 0 || test.is_pinned(self.started);
+        test.nth_run(self.started).is_some()
+            && !self.is_past(test.budget)
+            && (is_required || !self.is_past(test.seeds.duration()))
+    }
+
+    /// Returns `true` if the test has a time `limit`, and has used it up.
+    fn is_past(&self, limit: Option<Duration>) -> bool {
+        self.start
+            .zip(limit)
+            .is_some_and(|(start, limit)| start.elapsed() >= limit)
+    }
+
     /// Takes the next run of `test`, or returns `None` if the test is out of runs or out of time.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn next_job(&mut self, test: &TestCase, order: u64) -> Option<Job> {
@@ -76,19 +93,8 @@ impl QueuedTest {
         let start = *self.start.get_or_insert_with(Instant::now);
         let (seed, repetition) = test.nth_run(self.started)?;
 
-        let elapsed = start.elapsed();
-        if test.budget.is_some_and(|budget| elapsed >= budget) {
-            self.is_expired = true;
-            return None;
-        }
-
-        // Always start the first run and the seeds that the test sets itself, however short the
-        // duration is.
-        let is_duration_over = test
-            .seeds
-            .duration()
-            .is_some_and(|duration| elapsed >= duration);
-        if is_duration_over && self.started > 0 && !test.is_pinned(self.started) {
+        if !self.has_next(test) {
+            self.is_expired = self.is_past(test.budget);
             return None;
         }
 
@@ -118,6 +124,12 @@ impl<'a> RunQueue<'a> {
     /// Stops handing out runs.
     pub(crate) fn close(&mut self) {
         self.closed = true;
+    }
+
+    /// Returns `true` if a run is waiting. Unlike [`RunQueue::next`], this starts no test's clock.
+    pub(crate) fn has_next(&self) -> bool {
+        let mut pending = self.pending.iter().map(|&index| &self.wave[index]);
+        !self.closed && pending.any(|queued| queued.has_next(&self.tests[queued.test]))
     }
 
     /// Takes the next run, or returns `None` if the wave is exhausted or the queue is closed.

@@ -17,7 +17,6 @@ use swelkie_store::{ExitStatus, RunError};
 use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
 use super::queue::{Deadline, Job, RunQueue};
 use super::{RunOutcome, RunResult, RunSummary, TestCase};
-use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::{postpone_html, render_html};
 
@@ -62,21 +61,11 @@ pub(crate) struct Worker<'a, 'r> {
 impl Worker<'_, '_> {
     /// Executes runs until the queue is empty or the suite is canceled.
     pub(crate) fn work(&self, sender: &Sender<WorkerEvent>) {
-        // The latest run's HTML report waits until its verdict has been passed on. If no run
-        // follows, it also waits for the verdict of the suite.
-        let mut unrendered: Option<(Report, &Harness)> = None;
         while self.cancellation.signal().is_none() {
             let Some(job) = lock(self.queue).next() else {
-                break;
+                return;
             };
-            if let Some((mut report, harness)) = unrendered {
-                for error in render_html(&mut report, harness.interrupt) {
-                    _ = sender.send(WorkerEvent::Line(format!("warning: {error}")));
-                }
-            }
-
-            let (outcome, report) = self.execute(&job, sender);
-            unrendered = report.map(|report| (report, &self.tests[job.test].harness));
+            let (outcome, unrendered) = self.execute(&job, sender);
             let run = RunResult {
                 test: job.test,
                 seed: job.seed,
@@ -96,11 +85,22 @@ impl Worker<'_, '_> {
                 result: run,
             });
             if sender.send(WorkerEvent::Finished(finished)).is_err() {
-                break;
+                return;
             }
-        }
-        if let Some((report, harness)) = unrendered {
-            postpone_html(report, harness);
+
+            // Render the HTML report after passing on the verdict, but before the next test's budget
+            // starts. If no run follows, let the report wait for the verdict of the suite too.
+            let Some(mut report) = unrendered else {
+                continue;
+            };
+            let harness = &self.tests[job.test].harness;
+            if self.cancellation.signal().is_none() && lock(self.queue).has_next() {
+                for error in render_html(&mut report, harness.interrupt) {
+                    _ = sender.send(WorkerEvent::Line(format!("warning: {error}")));
+                }
+            } else {
+                postpone_html(report, harness);
+            }
         }
     }
 
