@@ -54,6 +54,8 @@ const MIN_FAILOVER_OPERATIONS: usize = 2;
 /// The length of a brief pause, as a share of a usual one. A failover that takes longer spans more
 /// than twelve operations of the usual pause, which is enough to notice it there.
 const BRIEF_PAUSE_SHARE: f64 = 12.0 / OPERATIONS_PER_PAUSE;
+/// The factor by which brief pauses grow if an outage outlasted one of them.
+const RETRY_BRIEF_PAUSE_FACTOR: u32 = 3;
 /// The number of clients per node. It is high enough that some clients stay free while others wait
 /// for a timeout.
 const CLIENTS_PER_NODE: usize = 16;
@@ -345,23 +347,34 @@ impl<'a> Calibration<'a> {
         let can_repeat = self.fault_free.sim() && !self.is_expensive(baseline.cost.startup);
         let nodes_per_run = if can_repeat { 1 } else { nodes.len() };
 
-        for nodes in nodes.chunks(nodes_per_run) {
-            let pauses = plan_pauses(nodes.to_vec(), baseline.startup_time, length);
-            let mut spec = self.pausing_spec(&pauses);
-            // Add clients, because an outage holds up more of them at this rate.
-            if self.given.concurrency.is_none() && self.given.client.is_none() {
-                spec.concurrency = Some(Concurrency::PerNode(4 * CLIENTS_PER_NODE));
-            }
-            let records = self.run(&spec)?;
+        for length in [length, length * RETRY_BRIEF_PAUSE_FACTOR] {
+            let mut has_lasting_outage = false;
+            for nodes in nodes.chunks(nodes_per_run) {
+                let pauses = plan_pauses(nodes.to_vec(), baseline.startup_time, length);
+                let mut spec = self.pausing_spec(&pauses);
+                // Add clients, because an outage holds up more of them at this rate.
+                if self.given.concurrency.is_none() && self.given.client.is_none() {
+                    spec.concurrency = Some(Concurrency::PerNode(4 * CLIENTS_PER_NODE));
+                }
+                let records = self.run(&spec)?;
 
-            // Ignore an outage that does not end, because the rate may be too high for the cluster.
-            let outages = pauses
-                .iter()
-                .filter_map(|pause| records.outage_during(pause, baseline))
-                .filter(|outage| !outage.is_zero())
-                .collect_vec();
-            if !outages.is_empty() {
-                return Ok(outages);
+                let mut outages = Vec::new();
+                for pause in &pauses {
+                    match records.outage_during(pause, baseline) {
+                        Some(Duration::ZERO) => {}
+                        Some(outage) => outages.push(outage),
+                        None => has_lasting_outage = true,
+                    }
+                }
+                if !outages.is_empty() {
+                    return Ok(outages);
+                }
+            }
+
+            // Try longer pauses only if an outage did not end. Either the election needed several
+            // rounds, or the rate was too high for the cluster.
+            if !has_lasting_outage {
+                break;
             }
         }
         Ok(Vec::new())
