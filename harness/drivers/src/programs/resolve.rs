@@ -120,18 +120,25 @@ pub fn resolve_program(
     Ok(found)
 }
 
-/// Returns `true` if `file` is in a compiled language, unless its first line names a program that
-/// runs it, as `#!/usr/bin/env rust-script` and `//usr/bin/env go run` do.
+/// Returns `true` if `file` is in a compiled language, and cannot run as a script.
 fn is_source_code(file: &Path) -> bool {
     const EXTENSIONS: [&str; 12] = [
         "c", "cc", "cpp", "cs", "go", "hs", "java", "kt", "rs", "scala", "swift", "zig",
     ];
-    const SCRIPT_STARTS: [&str; 5] = ["#!/", "#! /", "//usr/", "///usr/", "//bin/"];
 
     let extension = file.extension().and_then(OsStr::to_str);
-    extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
-        && fs::read_to_string(file)
-            .is_ok_and(|text| !SCRIPT_STARTS.iter().any(|start| text.starts_with(start)))
+    if !extension.is_some_and(|extension| EXTENSIONS.contains(&extension)) {
+        return false;
+    }
+    let Ok(text) = fs::read_to_string(file) else {
+        return false;
+    };
+
+    // In Rust, `#![` starts an attribute. Go allows no shebang line, so its scripts start with a
+    // comment that is also a shell command, such as `//usr/bin/env go run "$0"; exit`.
+    let line = text.lines().next().unwrap_or_default();
+    let has_shebang = line.starts_with("#!") && !line.starts_with("#![");
+    !has_shebang && !line.contains("$0")
 }
 
 /// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
