@@ -138,7 +138,8 @@ fn is_source_code(file: &Path) -> bool {
     // comment that is also a shell command, such as `//usr/bin/env go run "$0"; exit`.
     let line = text.lines().next().unwrap_or_default();
     let has_shebang = line.starts_with("#!") && !line.starts_with("#![");
-    !has_shebang && !line.contains("$0")
+    let runs_itself = line.contains("$0") || line.contains("${0");
+    !has_shebang && !runs_itself
 }
 
 /// Resolves `name` like [`resolve_program`], but does not require the file to be executable. Use
@@ -412,6 +413,12 @@ mod tests {
         assert!(matches!(error("echo.rs"), ProgramError::SourceCode(_)));
         assert!(matches!(error("main.go"), ProgramError::SourceCode(_)));
         assert!(matches!(error("main.rs"), ProgramError::NotExecutable(_)));
+
+        for own_path in ["$0", "${0}"] {
+            let script = format!("//usr/bin/env go run {own_path}; exit\n");
+            write_file(dir.path(), "script.go", script.as_bytes(), 0o644);
+            assert!(matches!(error("script.go"), ProgramError::NotExecutable(_)));
+        }
     }
 
     #[test]
