@@ -283,7 +283,7 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
 
 fn dispatch(command: Command, harness: &Harness) -> Result<ExitStatus> {
     match command {
-        Command::New(new) => new::run(&new),
+        Command::New(new) => new::run(&new, harness),
         Command::Test(test) => test::run(&test, harness),
         Command::Suite(suite) => suite::run(&suite, harness),
         Command::Hunt(hunt) => hunt::run(&hunt, harness),

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
 use itertools::Itertools as _;
-use swelkie::ExitStatus;
+use swelkie::{ExitStatus, Harness};
 use swelkie_drivers::traced;
 use swelkie_report::shell::quote;
 
@@ -80,7 +80,7 @@ struct Project {
     /// `true` if handlers run in parallel, and the compiler does not prevent data races.
     needs_mutex: bool,
     /// Shell commands to run in the project's directory.
-    next_commands: Vec<&'static str>,
+    next_commands: Vec<String>,
 }
 
 struct ProjectFile {
@@ -109,15 +109,15 @@ impl ProjectFile {
 }
 
 /// Returns the command that runs the first challenge, in simulation where that is possible.
-fn challenge_command() -> &'static str {
+fn challenge_command(swelkie: &str) -> String {
     if traced::is_available() {
-        "swelkie suite glomers/1 --sim"
+        format!("{swelkie} suite glomers/1 --sim")
     } else {
-        "swelkie suite glomers/1"
+        format!("{swelkie} suite glomers/1")
     }
 }
 
-fn python_project() -> Project {
+fn python_project(swelkie: &str) -> Project {
     Project {
         files: vec![
             ProjectFile::new("node.py", include_str!("../templates/python/node.py")).executable(),
@@ -127,11 +127,11 @@ fn python_project() -> Project {
         build_products: "__pycache__/",
         node_file: Some("node.py"),
         needs_mutex: false,
-        next_commands: vec![challenge_command()],
+        next_commands: vec![challenge_command(swelkie)],
     }
 }
 
-fn server_project() -> Project {
+fn server_project(swelkie: &str) -> Project {
     Project {
         files: vec![
             ProjectFile::new("server.sh", include_str!("../templates/server/server.sh"))
@@ -149,11 +149,11 @@ fn server_project() -> Project {
         node_file: None,
         needs_mutex: false,
         // Servers run only in simulation, so the suite itself sets `sim`.
-        next_commands: vec!["swelkie suite suite.toml"],
+        next_commands: vec![format!("{swelkie} suite suite.toml")],
     }
 }
 
-fn go_project() -> Project {
+fn go_project(swelkie: &str) -> Project {
     Project {
         files: vec![
             ProjectFile::new("main.go", include_str!("../templates/go/main.go")),
@@ -164,11 +164,11 @@ fn go_project() -> Project {
         build_products: "/node",
         node_file: Some("main.go"),
         needs_mutex: true,
-        next_commands: vec!["go build -race", challenge_command()],
+        next_commands: vec!["go build -race".into(), challenge_command(swelkie)],
     }
 }
 
-fn rust_project() -> Project {
+fn rust_project(swelkie: &str) -> Project {
     Project {
         files: vec![
             ProjectFile::new("src/main.rs", include_str!("../templates/rust/src/main.rs")),
@@ -186,7 +186,10 @@ fn rust_project() -> Project {
         node_file: Some("src/main.rs"),
         needs_mutex: false,
         // The suite names the binary's path, so override any target directory that the user has set.
-        next_commands: vec!["cargo build --target-dir target", challenge_command()],
+        next_commands: vec![
+            "cargo build --target-dir target".into(),
+            challenge_command(swelkie),
+        ],
     }
 }
 
@@ -213,7 +216,7 @@ fn strategy_project(source: Option<&str>) -> Result<Project> {
         build_products: "/target/",
         node_file: None,
         needs_mutex: false,
-        next_commands: vec!["cargo run -- lab compare.toml"],
+        next_commands: vec!["cargo run -- lab compare.toml".into()],
     })
 }
 
@@ -259,14 +262,21 @@ fn toml_string(text: &str) -> String {
 }
 
 /// Writes the project, and prints the command that tries it.
-pub(crate) fn run(arguments: &NewArguments) -> Result<ExitStatus> {
+pub(crate) fn run(arguments: &NewArguments, harness: &Harness) -> Result<ExitStatus> {
+    // Make a path such as `target/debug/swelkie` absolute, because the command starts with `cd`.
+    let swelkie = if harness.program.as_encoded_bytes().contains(&b'/') {
+        quote(std::path::absolute(&harness.program)?)
+    } else {
+        harness.program_name()
+    };
+
     let directory = &arguments.directory;
     let mut project = match arguments.language {
         _ if arguments.strategy => strategy_project(arguments.source.as_deref())?,
-        _ if arguments.server => server_project(),
-        Language::Python => python_project(),
-        Language::Go => go_project(),
-        Language::Rust => rust_project(),
+        _ if arguments.server => server_project(&swelkie),
+        Language::Python => python_project(&swelkie),
+        Language::Go => go_project(&swelkie),
+        Language::Rust => rust_project(&swelkie),
     };
 
     // Check all files first, so that a refusal leaves no partial project.

@@ -146,7 +146,8 @@ fn similar_name<'a>(run: &str, names: &'a [String]) -> Option<&'a String> {
 /// Opens the run in `directory`.
 pub(crate) fn open_run(directory: &Path) -> Result<Archive> {
     let mut run = Archive::open(directory).map_err(usage_error)?;
-    swelkie::internal::update_moved_run(&mut run);
+    let program = std::env::args_os().next().unwrap_or_default();
+    swelkie::internal::update_moved_run(&mut run, &program);
     Ok(run)
 }
 

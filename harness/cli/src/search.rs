@@ -96,7 +96,7 @@ fn rough_duration(time: Duration) -> String {
 
 /// Returns the command that runs the regression test in `file`.
 pub(crate) fn regression_command(harness: &Harness, file: &Path) -> String {
-    format!("{} suite {}", quote(&harness.program), quote(file))
+    format!("{} suite {}", harness.program_name(), quote(file))
 }
 
 /// Returns a headline such as `3 causes of failure in 412 runs`.

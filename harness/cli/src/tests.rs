@@ -439,9 +439,13 @@ fn mistyped_names_get_suggestions() {
     assert!(error.to_string().contains("'--node-count'"), "{error}");
 }
 
+/// Returns the help of `swelkie test` as a pipe receives it, whichever terminal runs the tests.
 fn help(flag: &str) -> String {
-    let error = Cli::try_parse_from(["swelkie", "test", flag]).expect_err("help stops parsing");
-    error.to_string()
+    Cli::definition(&Registry::new())
+        .term_width(crate::terminal::DEFAULT_WIDTH)
+        .try_get_matches_from(["swelkie", "test", flag])
+        .expect_err("help stops parsing")
+        .to_string()
 }
 
 #[test]

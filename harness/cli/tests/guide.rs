@@ -20,7 +20,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Mutex;
 
 use regex_lite::Regex;
@@ -31,7 +31,7 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Seed};
 use swelkie_workloads::registry;
 
-use crate::common::{program, with_timeout};
+use crate::common::{binary, plain_command, program, split_words};
 
 /// Shell prelude that redirects `cargo run` to a prebuilt binary and shortens waits.
 ///
@@ -223,19 +223,15 @@ fn run(example: &Example, directory: &Path) -> Result<(), String> {
     }
     // Keep the compiled dependencies of the Rust tutorial for the next run of the test.
     let build_directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("guide");
-    let output = with_timeout(Command::new("bash"))
+    let output = plain_command(Path::new("bash"))
         .args(["-c", &script])
         .current_dir(directory)
         .env("CARGO_BUILD_BUILD_DIR", build_directory)
         .env("CARGO_TARGET_DIR", "target")
         // No example needs debug information, which slows down every build.
         .env("CARGO_PROFILE_DEV_DEBUG", "false")
-        .env("SWELKIE", program().get_program())
+        .env("SWELKIE", binary())
         .env("LC_ALL", "C.UTF-8")
-        .env_remove("CLICOLOR_FORCE")
-        .env_remove("GITHUB_ACTIONS")
-        .env_remove("GITLAB_CI")
-        .stdin(Stdio::null())
         .output()
         .expect("failed to start bash");
     let out = String::from_utf8_lossy(&output.stdout);
@@ -321,7 +317,7 @@ fn first_command_of_the_readme_prints_its_summary() {
 
     let directory = tempfile::tempdir().unwrap();
     let output = program()
-        .args(arguments.split(' '))
+        .args(split_words(arguments))
         .arg("--sim")
         .current_dir(&directory)
         .output()

@@ -28,8 +28,8 @@ fn is_plain(byte: &u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-_./:=,@%+".contains(byte)
 }
 
-/// Returns the command `swelkie <subcommand> <directory>`. If the user's own executable performed
-/// `run`, its name replaces `swelkie`.
+/// Returns the command `swelkie <subcommand> <directory>`, which starts Swelkie in the same way as
+/// the command that reproduces `run`.
 ///
 /// The directory identifies both the run and its store; without it the command would open the
 /// latest run of the default store.

@@ -379,8 +379,8 @@ pub struct RunInfo {
     /// The command that runs the same test live, if the run reached a limit of the simulator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub live_command: Option<String>,
-    /// The executable that performed the run, if it is a user's build of the `swelkie` command with
-    /// additional node implementations.
+    /// The name by which the user started Swelkie, such as `target/debug/swelkie`. The commands that
+    /// are printed for this run start with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,
     /// `true` if `builtin` names a node that the user registered, and not one of Swelkie's.

@@ -1,6 +1,6 @@
 //! The settings that all runs share, and the formatting of the command that reproduces a run.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use itertools::Itertools as _;
@@ -18,7 +18,7 @@ use crate::interrupt::Interrupt;
 /// The default suits a test of a program or of a built-in node.
 #[derive(Clone, Debug)]
 pub struct Harness {
-    /// The name of the `swelkie` binary in reproduce commands.
+    /// The name of the `swelkie` binary in the commands that Swelkie prints.
     pub program: OsString,
     /// The nodes that `builtin` can name.
     pub registry: Registry,
@@ -71,18 +71,11 @@ impl Harness {
         }
     }
 
-    /// Returns the name of the program to use in suggested commands: the user's own program if it
-    /// registers nodes, and otherwise `swelkie`. The result is quoted for a shell.
+    /// Returns the first word of the commands that Swelkie prints, quoted for a shell.
     #[must_use]
     #[doc(hidden)]
     pub fn program_name(&self) -> String {
-        quote(self.custom_program().unwrap_or(OsStr::new("swelkie")))
-    }
-
-    /// Returns the name of the user's program, if there is one that registers nodes.
-    pub(crate) fn custom_program(&self) -> Option<&OsStr> {
-        let is_custom = self.registry.has_custom_nodes() && self.node_program.is_some();
-        is_custom.then_some(self.program.as_os_str())
+        quote(&self.program)
     }
 
     /// Returns `true` if `spec` tests a node that the user has registered.
@@ -115,7 +108,7 @@ impl Harness {
             variables.extend(spec.env.into_iter().flatten());
             spec.env = Some(variables);
         }
-        test_command(&quote(&self.program), &spec)
+        test_command(&self.program_name(), &spec)
     }
 
     /// Returns the variables that the simulated programs of `spec` inherit from this harness, but

@@ -1,6 +1,6 @@
 //! Recovers the specification and the environment of a stored run, for use from any shell.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use swelkie_drivers::programs::{resolve_argument, resolve_wrapped};
@@ -128,8 +128,8 @@ pub fn stored_spec(run: &Archive) -> RunSpec {
 
 /// Updates the paths and commands in the report of a stored run, so that they work from this shell.
 /// Does nothing unless the run has been moved, or had other environment variables than this
-/// process.
-pub fn update_moved_run(run: &mut Archive) {
+/// process. `program` is the name by which this shell has started Swelkie.
+pub fn update_moved_run(run: &mut Archive, program: &OsStr) {
     let spec = stored_spec(run);
     let (mut harness, _) = stored_harness(&run.report, &Harness::default());
     let is_moved = has_moved(run);
@@ -138,6 +138,10 @@ pub fn update_moved_run(run: &mut Archive) {
     }
 
     let info = &mut run.report.run;
+    // Keep the recorded program for a custom node, because no other program may have that node.
+    if !info.custom_node {
+        info.program = Some(program.to_string_lossy().into_owned());
+    }
     if let Some(program) = &info.program {
         harness.program = program.into();
     }

@@ -11,3 +11,15 @@ pub fn test_size<T>(quick: T, full: T) -> T {
         quick
     }
 }
+
+/// Creates a temporary directory whose path has no symbolic links.
+///
+/// Use this if a test compares the path with one that Swelkie reports. Swelkie resolves links, and
+/// on macOS, `TMPDIR` is behind one.
+///
+/// # Panics
+/// Panics if the directory cannot be created.
+pub fn resolved_temp_dir() -> tempfile::TempDir {
+    let parent = std::env::temp_dir().canonicalize().expect("invalid TMPDIR");
+    tempfile::tempdir_in(parent).expect("failed to create a temporary directory")
+}

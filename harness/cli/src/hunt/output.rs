@@ -188,7 +188,7 @@ fn describe_finding(
     spec: &RunSpec,
     harness: &Harness,
 ) -> HuntFinding {
-    let program = quote(&harness.program);
+    let program = harness.program_name();
     let original = finding.symptoms.get(finding.cause());
     let shrink_command = match finding.report.run.directory.as_ref().or(original) {
         Some(run) if !finding.is_minimized => Some(format!("{program} shrink {}", quote(run))),

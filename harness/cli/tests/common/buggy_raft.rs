@@ -1,6 +1,6 @@
 //! The variants of the `buggy_raft` example.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::LazyLock;
 
 /// The variants with fixed members and without a bug.
@@ -41,13 +41,4 @@ pub(crate) const BUGS: [(&str, Option<&str>); 26] = [
 pub(crate) const SAFETY_VIOLATIONS: [&str; 2] = ["not-linearizable", "wrongly-rejected"];
 
 /// The path of the executable, which `cargo test --workspace` builds with the other examples.
-pub(crate) static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
-    let swelkie = Path::new(env!("CARGO_BIN_EXE_swelkie"));
-    let program = swelkie.with_file_name("examples").join("buggy_raft");
-    assert!(
-        program.is_file(),
-        "{} is missing\nhelp: run `cargo build --example buggy_raft` with the same profile",
-        program.display()
-    );
-    program
-});
+pub(crate) static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| super::example("buggy_raft"));

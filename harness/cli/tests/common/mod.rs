@@ -9,7 +9,7 @@ pub(crate) mod project;
 mod python;
 pub(crate) mod runtimes;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -19,6 +19,8 @@ use swelkie::internal::Plan;
 use swelkie::{Concurrency, Harness, RunSpec, RunSpecBuilder};
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
+
+pub(crate) use swelkie_report::shell::quote;
 
 /// The program that opens a browser.
 pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
@@ -272,15 +274,42 @@ impl Run {
     }
 }
 
+/// Returns the path of the `swelkie` binary. Like every path, it may contain spaces, so [`quote`] it
+/// in a script or a command line.
+pub(crate) fn binary() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_swelkie"))
+}
+
+/// Returns the shell word for a program under `tests/nodes`.
+pub(crate) fn quoted_node(name: &str) -> String {
+    quote(nodes_directory().join(name))
+}
+
+/// Splits a command line into words, as a shell does.
+#[track_caller]
+pub(crate) fn split_words(line: &str) -> Vec<String> {
+    shlex::split(line).unwrap_or_else(|| panic!("invalid quoting: {line}"))
+}
+
+/// Returns the arguments of a `command` that Swelkie printed, which starts with the program.
+#[track_caller]
+pub(crate) fn printed_arguments(command: &str) -> Vec<String> {
+    split_words(command).split_off(1)
+}
+
 /// Returns a command for the `swelkie` binary with no terminal, colors or CI environment.
+///
+/// The binary is started under the name `swelkie`, as if it were installed. The commands that it
+/// prints, and the wrapping of their lines, are thus the same in every clone.
 pub(crate) fn program() -> Command {
-    plain_command(Path::new(env!("CARGO_BIN_EXE_swelkie")))
+    let mut command = plain_command(binary());
+    command.arg0("swelkie");
+    command
 }
 
 /// Returns the path of an example, which `cargo test --workspace` builds along with the tests.
 pub(crate) fn example(name: &str) -> PathBuf {
-    let swelkie = Path::new(env!("CARGO_BIN_EXE_swelkie"));
-    let path = swelkie.with_file_name("examples").join(name);
+    let path = binary().with_file_name("examples").join(name);
     assert!(
         path.is_file(),
         "{} is missing\nhelp: run `cargo build --example {name}` with the same profile",
@@ -309,14 +338,14 @@ pub(crate) fn plain_command(path: &Path) -> Command {
 }
 
 /// Returns a command that runs `swelkie` with `arguments` in `directory`.
-pub(crate) fn command(directory: &Path, arguments: &[&str]) -> Command {
+pub(crate) fn command(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Command {
     let mut command = program();
     command.args(arguments).current_dir(directory);
     command
 }
 
 /// Runs `swelkie` with `arguments` in `directory` and returns its output.
-pub(crate) fn swelkie(directory: &Path, arguments: &[&str]) -> Output {
+pub(crate) fn swelkie(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Output {
     let output = command(directory, arguments).output();
     output.expect("failed to start swelkie")
 }
@@ -356,20 +385,22 @@ pub(crate) fn redact(text: &str) -> String {
     const DURATION: &str = r"[\d.]+ ?(?:ns|µs|ms|s|min|m|h)(?: ?[\d.]+ ?(?:ms|s|min|m))*\b";
 
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
-    let repository = repository
-        .and_then(Path::to_str)
-        .expect("invalid repository path");
-    let mut text = text
-        .replace(env!("CARGO_BIN_EXE_swelkie"), "[swelkie]")
-        .replace(&format!("{repository}/"), "[repo]/");
-    // On macOS, the temporary directory is behind a symbolic link.
+    let repository = repository.expect("invalid repository path");
     let temp_dir = std::env::temp_dir();
-    let temp_dirs = [temp_dir.canonicalize().expect("invalid TMPDIR"), temp_dir];
-    let temp_dir = temp_dirs
-        .map(|path| regex_lite::escape(path.to_string_lossy().trim_end_matches('/')))
-        .join("|");
+
+    let mut text = text.to_owned();
     for (pattern, placeholder) in [
-        (format!(r"(?:{temp_dir})/\.tmp\w{{6}}"), "[tmp]"),
+        (path_pattern(binary()), "[swelkie]"),
+        (
+            format!(r"{}/\.tmp\w{{6}}", path_pattern(&temp_dir)),
+            "[tmp]",
+        ),
+        (format!("{}/", path_pattern(repository)), "[repo]/"),
+        // Remove the quotes that a path has only because of the part that was replaced.
+        (
+            r#"['"](\[(?:swelkie|tmp|repo)\][\w./-]*)['"]"#.to_owned(),
+            "$1",
+        ),
         (
             r"\d{4}-?\d\d-?\d\d[T ]\d\d[:-]?\d\d(?:[:-]?\d\d)?(?:\.\d+)?Z?".to_owned(),
             "[timestamp]",
@@ -389,6 +420,14 @@ pub(crate) fn redact(text: &str) -> String {
         text = pattern.replace_all(&text, placeholder).into_owned();
     }
     text
+}
+
+/// Returns a regular expression that matches `path`, whether or not its links have been resolved.
+fn path_pattern(path: &Path) -> String {
+    let resolved = path.canonicalize().expect("the path should exist");
+    let forms = [path, &resolved]
+        .map(|form| regex_lite::escape(form.to_string_lossy().trim_end_matches('/')));
+    format!("(?:{})", forms.join("|"))
 }
 
 /// Makes the process receive `SIGALRM` after five minutes, so that a hang cannot block a test

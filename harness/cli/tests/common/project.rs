@@ -5,29 +5,25 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use super::{swelkie, text};
+use super::{binary, printed_arguments, quote, split_words, swelkie, text};
 
 pub(crate) struct Project {
-    /// The canonical path, which a command sees as its current directory.
-    root: PathBuf,
-    _directory: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Project {
     pub(crate) fn new() -> Project {
-        let directory = tempfile::tempdir().unwrap();
         Project {
-            root: directory.path().canonicalize().unwrap(),
-            _directory: directory,
+            directory: swelkie_testing::resolved_temp_dir(),
         }
     }
 
     pub(crate) fn root(&self) -> &Path {
-        &self.root
+        self.directory.path()
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.root.join(name)
+        self.root().join(name)
     }
 
     #[track_caller]
@@ -49,15 +45,17 @@ impl Project {
 
     /// Writes a program that runs a `builtin` node.
     pub(crate) fn write_node(&self, name: &str, builtin: &str) {
-        let swelkie = env!("CARGO_BIN_EXE_swelkie");
+        let swelkie = quote(binary());
         self.write_script(name, &format!("exec {swelkie} node {builtin}"));
     }
 
     /// Runs `swelkie` with `arguments`, which are split as a shell does.
     pub(crate) fn run(&self, arguments: &str) -> Finished {
-        let words = shlex::split(arguments).expect("invalid quoting");
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let output = swelkie(&self.root, &words);
+        self.run_words(&split_words(arguments))
+    }
+
+    fn run_words(&self, arguments: &[String]) -> Finished {
+        let output = swelkie(self.root(), arguments);
         Finished {
             status: output.status.code().expect("swelkie died from a signal"),
             stdout: text(&output.stdout),
@@ -67,8 +65,7 @@ impl Project {
 
     /// Runs a `command` that Swelkie printed, which starts with the program.
     pub(crate) fn run_printed(&self, command: &str) -> Finished {
-        let (_, arguments) = command.split_once(' ').expect("a command");
-        self.run(arguments)
+        self.run_words(&printed_arguments(command))
     }
 }
 

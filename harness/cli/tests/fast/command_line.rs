@@ -5,7 +5,9 @@ use std::process::{Command, Output, Stdio};
 
 use insta::assert_snapshot;
 
-use crate::common::{program, redact, swelkie, text, with_timeout};
+use crate::common::{
+    binary, plain_command, program, quote, redact, split_words, swelkie, text, with_timeout,
+};
 
 fn status(output: &Output) -> i32 {
     output.status.code().expect("killed by a signal")
@@ -32,7 +34,7 @@ fn mistyped_options_do_not_reach_the_node_silently() {
     let directory = tempfile::tempdir().unwrap();
     let run = |words: &str| {
         let line = format!("test -w echo --bin cat --dry-run {words}");
-        swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>())
+        swelkie(directory.path(), &split_words(&line))
     };
 
     let dash = run("–-nemesis partition");
@@ -239,7 +241,7 @@ fn list_and_generate_commands_succeed() {
         assert_eq!(status(&output), 0, "{arguments:?}");
         assert!(out.contains(expected), "{arguments:?}: {out}");
     }
-    assert_eq!(status(&swelkie(directory.path(), &[])), 254);
+    assert_eq!(status(&swelkie(directory.path(), &split_words(""))), 254);
     let output = swelkie(directory.path(), &["generate", "man", "tset"]);
     assert_snapshot!("unknown_man_page", text(&output.stderr));
 }
@@ -274,7 +276,7 @@ fn replay_feeds_the_recorded_input() {
         "replay --node n3 --gdb",
         "replay nowhere --node n3",
     ] {
-        let output = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        let output = swelkie(directory.path(), &split_words(line));
         let err = text(&output.stderr);
         assert_eq!(status(&output), 254, "{err}");
         errors += &format!("$ {line}\n{err}\n");
@@ -398,7 +400,7 @@ fn zero_rate_runs_only_final_reads() {
 fn maelstrom_alias_prints_maelstrom_verdict_line() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom");
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), &maelstrom).unwrap();
+    std::os::unix::fs::symlink(binary(), &maelstrom).unwrap();
     for (flags, code, last) in [
         (&["--no-ssh"][..], 0, "Everything looks good! ヽ(‘ー`)ノ"),
         (
@@ -432,7 +434,7 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
                 --bin";
     let program = crate::common::nodes_directory().join("counter.sh");
     let output = with_timeout(Command::new(&maelstrom))
-        .args(line.split(' '))
+        .args(split_words(line))
         .arg(program)
         .current_dir(directory.path())
         .output()
@@ -450,16 +452,16 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
 fn aborted_series_prints_no_stale_verdict() {
     let directory = tempfile::tempdir().unwrap();
     let maelstrom = directory.path().join("maelstrom");
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), &maelstrom).unwrap();
+    std::os::unix::fs::symlink(binary(), &maelstrom).unwrap();
     let node = directory.path().join("node");
     let program = crate::common::nodes_directory().join("signal_ancestors.pl");
-    let script = format!("#!/bin/sh\nrm \"$0\"\nexec '{}' none\n", program.display());
+    let script = format!("#!/bin/sh\nrm \"$0\"\nexec {} none\n", quote(program));
     std::fs::write(&node, script).unwrap();
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&node, mode).unwrap();
     let line = "test -w echo --node-count 1 --time-limit 1 --test-count 3 --bin ./node";
     let output = with_timeout(Command::new(&maelstrom))
-        .args(line.split(' '))
+        .args(split_words(line))
         .current_dir(directory.path())
         .output()
         .unwrap();
@@ -482,7 +484,7 @@ fn relative_script_argument_is_resolved() {
     std::fs::copy(script, directory.path().join("my_node.py")).unwrap();
     // Some seeds draw no `send` in so short a run, which is then UNKNOWN.
     let line = "test -w kafka --sim --node-count 1 --time-limit 2 --seed 1 --bin python3 -- my_node.py none";
-    let words: Vec<&str> = line.split(' ').collect();
+    let words = split_words(line);
     let output = swelkie(directory.path(), &words);
     assert_eq!(status(&output), 0, "{}", text(&output.stdout));
     let output = swelkie(directory.path(), &["show"]);
@@ -496,7 +498,7 @@ fn ambiguous_path_argument_warns_on_failure() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("run"), "").unwrap();
     let line = "test -w echo --node-count 1 --time-limit 1 --no-store --bin ls -- run";
-    let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+    let output = swelkie(directory.path(), &split_words(line));
     let stdout = text(&output.stdout);
     assert_eq!(status(&output), 1, "{stdout}");
     assert_snapshot!(redact(
@@ -510,10 +512,10 @@ fn ambiguous_path_argument_warns_on_failure() {
 #[test]
 fn interrupt_writes_results_and_exits_with_130() {
     let directory = tempfile::tempdir().unwrap();
-    let mut command = with_timeout(Command::new(env!("CARGO_BIN_EXE_swelkie")));
+    let mut command = with_timeout(Command::new(binary()));
     let line = "test -w echo --builtin echo --node-count 1 --time-limit 100 --no-report";
     let child = command
-        .args(line.split(' '))
+        .args(split_words(line))
         .current_dir(directory.path())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -534,7 +536,7 @@ fn interrupt_writes_results_and_exits_with_130() {
 fn unoptimized_binary_says_so_before_a_search_or_an_experiment() {
     let directory = tempfile::tempdir().unwrap();
     let has_note = |line: &str| {
-        let output = crate::common::swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = crate::common::swelkie(directory.path(), &split_words(line));
         String::from_utf8_lossy(&output.stderr).contains(crate::common::UNOPTIMIZED_NOTE)
     };
     for line in [
@@ -559,4 +561,36 @@ fn only_the_help_of_test_lists_all_shared_options() {
             "{help}"
         );
     }
+}
+
+#[test]
+fn printed_commands_start_swelkie_as_the_user_did() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let assert_commands = |program: &str, line: &str| {
+        std::os::unix::fs::symlink(binary(), directory.join(program)).unwrap();
+        let shell = |script: &str| {
+            let mut shell = plain_command(Path::new("sh"));
+            shell.args(["-c", script]).current_dir(directory);
+            text(&shell.output().unwrap().stdout)
+        };
+
+        let program = quote(program);
+        let summary = shell(&format!("{program} {line}"));
+        for label in ["reproduce", "timeline", "example"] {
+            let line = summary.lines().find(|line| line.trim().starts_with(label));
+            let start = line.and_then(|line| Some(&line[line.find(&program)?..]));
+            assert_ne!(shell(start.expect(&summary)), "", "{label}: {summary}");
+        }
+    };
+
+    assert_commands(
+        "./my swelkié",
+        "test -w broadcast --builtin flood --sim --time-limit 10 --latency 20 --nemesis partition \
+         --nemesis-interval 2 --seed 1 --no-report",
+    );
+
+    // The program of a downloaded run is on another machine.
+    std::fs::rename(directory.join("store"), directory.join("downloaded")).unwrap();
+    assert_commands("./other", "show --store downloaded");
 }

@@ -8,7 +8,7 @@ use swelkie::Seed;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 
-use crate::common::{Run, command, report_json, swelkie, text};
+use crate::common::{Run, command, report_json, split_words, swelkie, text};
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
@@ -64,7 +64,7 @@ fn every_command_warns_once() {
     ];
     let formats = |line: String| ["", "-q", "--json"].map(|flag| format!("{line} {flag}"));
     for line in commands.into_iter().flat_map(formats) {
-        let output = swelkie(directory.path(), &Vec::from_iter(line.split_whitespace()));
+        let output = swelkie(directory.path(), &split_words(&line));
         let printed = text(&output.stdout) + &text(&output.stderr);
         // A hunt that could not test a named kind is incomplete.
         let status = if line.starts_with("hunt") { 2 } else { 0 };
@@ -77,7 +77,7 @@ fn every_command_warns_once() {
 fn ci_outputs_warn() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!("test {OPTIONS} -q --seed 4 --test-count 3 --ci github --junit junit.xml");
-    let output = command(directory.path(), &Vec::from_iter(line.split(' ')))
+    let output = command(directory.path(), &split_words(&line))
         .env("GITHUB_STEP_SUMMARY", "summary.md")
         .output()
         .unwrap();

@@ -6,13 +6,13 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 
-use crate::common::{command, eventually, swelkie, text};
+use crate::common::{command, eventually, split_words, swelkie, text};
 
 const FAILING: &str = "test -w unique-ids --builtin broken-id-reuse --sim --node-count 1 --rate 20 \
                        --time-limit 6 --seed 1 --no-report";
 
 fn stdout(directory: &tempfile::TempDir, line: &str, status: i32) -> String {
-    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let arguments = split_words(line);
     let output = swelkie(directory.path(), &arguments);
     let stdout = text(&output.stdout);
     let stderr = text(&output.stderr);
@@ -72,7 +72,7 @@ fn suite_stops_a_run_unless_it_expects_a_kind() {
 fn second_signal_ends_a_command_that_does_not_poll_for_it() {
     let directory = tempfile::tempdir().unwrap();
     let line = "test -w echo --builtin echo --sim --time-limit 1000000 --log-net-send --no-report";
-    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let arguments = split_words(line);
 
     // Stdout is full, so the command blocks for good on its summary, if not already on its log.
     let (mut stdout, _unread) = UnixStream::pair().unwrap();

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::common::project::Project;
+use crate::common::quote;
 
 const TEST: &str = "test -w echo --node-count 1 --time-limit 0.3 --rate 30 --seed 1 --no-report";
 
@@ -22,7 +23,7 @@ fn only_replay_and_shrink_execute_a_stored_run_and_both_name_its_commands() {
     let project = Project::new();
     let marker = project.path("marker");
     project.write_script("node", "exit 1");
-    project.write_script("wrapper", &format!("touch {}", marker.display()));
+    project.write_script("wrapper", &format!("touch {}", quote(&marker)));
     assert_eq!(project.run(&format!("{TEST} --bin ./node")).status, 1);
     download(&project, |results| {
         let spec = &mut results["spec"];

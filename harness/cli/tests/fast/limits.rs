@@ -11,7 +11,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::Watcher;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, text, with_timeout};
+use crate::common::{Run, report_json, split_words, text, with_timeout};
 
 /// `ulimit` arguments that cap files at 100 or 200 kB, depending on the shell's block size.
 const SMALL_DISK: &str = "-f 200";
@@ -30,7 +30,7 @@ fn swelkie_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
     let script = format!("ulimit {limit}; trap '' XFSZ; exec \"$0\" $*");
     let mut command = with_timeout(Command::new("sh"));
     command.args(["-c", &script, env!("CARGO_BIN_EXE_swelkie")]);
-    command.args(line.split(' ')).current_dir(directory);
+    command.args(split_words(line)).current_dir(directory);
     command.env("TMPDIR", directory);
     command.output().expect("spawn swelkie")
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::common::{command, text};
+use crate::common::{command, split_words, text};
 
 const KILL: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '50ms'\nfor = '50ms'";
 const SIMULATION: &str = "--builtin echo --sim --faults kill.toml";
@@ -63,7 +63,7 @@ fn assert_printed_before_rendering(flags: &str, verdict: &str) {
     let path = directory.path().join("output");
     let file = fs::File::create(&path).unwrap();
     let line = format!("test -w echo --builtin echo --sim --time-limit 5 -v {flags}");
-    let arguments = Vec::from_iter(line.split_whitespace());
+    let arguments = split_words(&line);
     let mut command = command(directory.path(), &arguments);
     command.stdout(file.try_clone().unwrap()).stderr(file);
     assert!(command.status().unwrap().success());

@@ -10,13 +10,13 @@ use std::process::Command;
 use insta::assert_snapshot;
 use tempfile::TempDir;
 
-use crate::common::{nodes_directory, swelkie, text, with_timeout};
+use crate::common::{binary, nodes_directory, split_words, swelkie, text, with_timeout};
 
 /// Runs `maelstrom test` in a new directory, and asserts its exit status.
 fn maelstrom(flags: &str, status: i32) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let alias = directory.path().join("maelstrom");
-    symlink(env!("CARGO_BIN_EXE_swelkie"), alias).unwrap();
+    symlink(binary(), alias).unwrap();
     symlink(nodes_directory(), directory.path().join("nodes")).unwrap();
     run_again(&directory, flags, status);
     directory
@@ -26,7 +26,7 @@ fn maelstrom(flags: &str, status: i32) -> TempDir {
 fn run_again(directory: &TempDir, flags: &str, status: i32) -> String {
     let output = with_timeout(Command::new(directory.path().join("maelstrom")))
         .args(["test", "--no-report", "--seed", "1"])
-        .args(flags.split_whitespace())
+        .args(split_words(flags))
         .current_dir(directory)
         .output()
         .unwrap();

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use crate::common::project::Project;
-use crate::common::{swelkie, text};
+use crate::common::{binary, quote, swelkie, text};
 
 #[test]
 fn python_project_passes_its_suite() {
@@ -49,7 +49,7 @@ fn challenges_take_only_the_node_from_the_project() {
 #[test]
 fn challenges_pass_the_arguments_and_variables_of_the_project() {
     let project = Project::new();
-    let swelkie = env!("CARGO_BIN_EXE_swelkie");
+    let swelkie = quote(binary());
     project.write_script("node", &format!("exec {swelkie} $1 $SPEC"));
     project.write(
         "suite.toml",

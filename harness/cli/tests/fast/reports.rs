@@ -14,7 +14,7 @@ use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::{Report, Warning, WarningKind};
 
-use crate::common::{OPENER, Run, program, redact, swelkie, text};
+use crate::common::{OPENER, Run, program, quote, redact, swelkie, text};
 
 /// JSON strings with which a node could try to inject markup or control characters.
 const HOSTILE: [&str; 5] = [
@@ -232,7 +232,7 @@ fn untrusted_text_is_escaped() {
 #[test]
 fn write_failure_does_not_change_verdict() {
     let node = crate::common::nodes_directory().join("gossip.py");
-    let script = format!("mkdir -p ../../../report.html; exec {}", node.display());
+    let script = format!("mkdir -p ../../../report.html; exec {}", quote(node));
     let run = Run::program("broadcast", "/bin/sh", ["-c", &script])
         .nodes(2)
         .operations(10)

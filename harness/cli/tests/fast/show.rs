@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Stdio;
 
-use crate::common::{command, eventually, redact, swelkie, text};
+use crate::common::{command, eventually, redact, split_words, swelkie, text};
 
 /// Runs a command that must succeed, and returns its stdout.
 fn stdout(directory: &Path, arguments: &[&str]) -> String {
@@ -73,7 +73,7 @@ fn timeline_shows_all_of_a_few_operations() {
     std::fs::write(directory.join("few.toml"), schedule).unwrap();
     let flags = "test -w broadcast --builtin flood --sim --time-limit 5 --recovery 60 --seed 1 \
                  --faults few.toml";
-    swelkie(directory, &Vec::from_iter(flags.split(' ')));
+    swelkie(directory, &split_words(flags));
 
     assert!(timeline(directory, "").len() < timeline(directory, "--all").len());
     let excerpt = stdout(directory, &["show", "--timeline"]);
@@ -368,7 +368,7 @@ fn distinguishes_running_from_killed() {
     let directory = directory.path();
     let test = "test -q -w broadcast --builtin flood --time-limit 600 --rate 50 --latency 5 --seed 1 \
                 --nemesis partition --nemesis-interval 200ms";
-    let test: Vec<&str> = test.split_whitespace().collect();
+    let test = split_words(test);
     let mut harness = command(directory, &test)
         .stderr(Stdio::null())
         .spawn()

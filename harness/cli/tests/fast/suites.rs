@@ -1,15 +1,19 @@
 //! Command-line tests of suites and seed sweeps: output, exit statuses and retained files.
 
+use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Output, Stdio};
 
 use serde_json::Value;
 
-use crate::common::{self, command, eventually, nodes_directory, redact, text};
+use crate::common::{
+    self, command, eventually, nodes_directory, printed_arguments, quoted_node, redact,
+    split_words, text,
+};
 
 /// Runs `swelkie` in `directory` and returns its exit status, stdout and stderr.
-fn swelkie(directory: &Path, arguments: &[&str]) -> (i32, String, String) {
+fn swelkie(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> (i32, String, String) {
     let Output {
         status,
         stdout,
@@ -403,7 +407,7 @@ const COMMANDS: [&str; 4] = [
 /// Runs a command with `--json` and `--junit`. Returns the JSON and the number of JUnit cases.
 fn run_with_reports(directory: &Path, line: &str) -> (Value, usize) {
     let line = format!("{line} --seed 1 --jobs 2 --json --junit junit.xml");
-    let (status, out, err) = swelkie(directory, &Vec::from_iter(line.split(' ')));
+    let (status, out, err) = swelkie(directory, &split_words(&line));
     assert_ne!(status, 254, "{line}: {err}");
     let results = json(&out);
     assert_eq!(results["exit_status"], status, "{line}");
@@ -463,7 +467,7 @@ fn empty_shard_does_not_pass() {
         assert_eq!(results["exit_status"], 2, "{line}");
         assert_eq!(results["tests"], serde_json::json!([]), "{line}");
         let line = format!("{line} --seed 1 -q");
-        let (_, out, _) = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        let (_, out, _) = swelkie(directory.path(), &split_words(&line));
         assert!(out.starts_with("INCOMPLETE: "), "{line}: {out}");
     }
 }
@@ -473,7 +477,7 @@ fn shard_requires_a_seed_unless_the_suite_has_one() {
     let directory = suite(FAULT_SUITE);
     for (line, expected) in COMMANDS.into_iter().zip([0, 254, 254, 254]) {
         let line = format!("{line} --shard 1/2 --dry-run");
-        let (status, _, err) = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+        let (status, _, err) = swelkie(directory.path(), &split_words(&line));
         assert_eq!(status, expected, "{line}: {err}");
     }
 }
@@ -489,7 +493,7 @@ fn hunt_reports_each_cause_in_json_and_junit() {
     let command = results["findings"][0]["command"]
         .as_str()
         .expect("a command");
-    let arguments: Vec<&str> = command.split(' ').skip(1).collect();
+    let arguments = printed_arguments(command);
     assert_eq!(swelkie(directory.path(), &arguments).0, 1, "{command}");
 }
 
@@ -513,10 +517,10 @@ fn sweep_continues_and_groups_failures() {
     let directory = tempfile::tempdir().unwrap();
     let line = "test -w broadcast --builtin flood --sim --time-limit 5 --nemesis loss \
                 --seed 1 --stress-count 12";
-    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let arguments = split_words(line);
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 1, "{out}{err}");
-    let (_, results, _) = swelkie(directory.path(), &[&arguments[..], &["--json"]].concat());
+    let (_, results, _) = swelkie(directory.path(), &split_words(&format!("{line} --json")));
     let results = json(&results);
     let failed = results["counts"]["failed"].as_u64().expect("a number");
     assert!(
@@ -555,7 +559,7 @@ fn sweep_stops_after_stress_duration() {
     let directory = tempfile::tempdir().unwrap();
     let line = "test -w broadcast --builtin flood --sim --time-limit 5 --seed 1 --no-store \
                 --stress-duration 1s";
-    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let arguments = split_words(line);
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 0, "{out}{err}");
     assert!(out.starts_with("Passed: "), "{out}");
@@ -613,7 +617,7 @@ fn only_failed_runs_keep_records() {
     ] {
         let directory = tempfile::tempdir().unwrap();
         let line = format!("test -w broadcast --builtin flood --sim --time-limit 5 --json {flags}");
-        let arguments: Vec<&str> = line.split_whitespace().collect();
+        let arguments = split_words(&line);
         let (_, out, err) = swelkie(directory.path(), &arguments);
         let failed = || json(&out)["counts"]["failed"].as_u64().expect("a number") as usize;
         let complete = complete.unwrap_or_else(failed);
@@ -630,11 +634,11 @@ fn only_failed_runs_keep_records() {
 fn valid_live_runs_discard_logs_and_data() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!(
-        "test -w broadcast --bin {}/gossip.py --node-count 2 --time-limit 0.5 --rate 20 \
+        "test -w broadcast --bin {} --node-count 2 --time-limit 0.5 --rate 20 \
          --concurrency 20 --seed 1 --stress-count 2",
-        nodes_directory().display()
+        quoted_node("gossip.py")
     );
-    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let arguments = split_words(&line);
     let (status, out, err) = swelkie(directory.path(), &arguments);
     assert_eq!(status, 0, "{out}{err}");
     assert_eq!(count_stored_runs(directory.path()), (2, 0));

@@ -8,7 +8,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{Message, RunFiles};
-use crate::common::{Run, report_json, swelkie, text, with_enough_time};
+use crate::common::{Run, report_json, split_words, swelkie, text, with_enough_time};
 
 const MILLISECOND: u64 = 1_000_000;
 
@@ -363,7 +363,7 @@ fn shrink_keeps_and_simplifies_reactive_faults() {
     std::fs::write(temp.path().join("faults.toml"), schedule).unwrap();
     let flags = "test -w broadcast --builtin flood --sim --node-count 3 --time-limit 4 --rate 20 \
                  --seed 1 --faults faults.toml --shrink";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &split_words(flags));
     assert_eq!(run.status.code(), Some(1), "{}", text(&run.stdout));
     let shrunk = RunFiles::read(&temp.path().join("store/latest"));
     let [fault] = &shrunk.schedule.faults[..] else {
@@ -380,7 +380,7 @@ fn lab_rejects_reactive_faults() {
     let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'busiest'";
     std::fs::write(temp.path().join("faults.toml"), schedule).unwrap();
     let flags = "lab threshold --builtin sample --vary fanout --n 5 --faults faults.toml";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &split_words(flags));
     assert_eq!(run.status.code(), Some(254));
     insta::assert_snapshot!(text(&run.stderr));
 }

@@ -10,7 +10,7 @@ use roxmltree::Document;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::project::Project;
-use crate::common::{eventually, nodes_directory, program, text};
+use crate::common::{eventually, nodes_directory, program, split_words, text};
 
 const SIMULATED: [&str; 7] = [
     "-w",
@@ -291,7 +291,7 @@ fn unfinished() -> (String, Option<String>) {
 fn start_in_ci(project: &Project, line: &str) -> Child {
     let mut command = program();
     command
-        .args(line.split(' '))
+        .args(split_words(line))
         .args(["--junit", "all.xml", "--ci", "github"]);
     command
         .current_dir(project.root())
@@ -364,7 +364,7 @@ fn pass_that_cannot_be_printed_is_unfinished() {
         let project = Project::new();
         let line = format!("test -w echo --builtin echo --sim --no-store --junit all.xml {flags}");
         let output = program()
-            .args(line.split_whitespace())
+            .args(split_words(&line))
             .current_dir(project.root())
             .stdout(fs::File::create("/dev/full").unwrap())
             .output()

@@ -10,7 +10,8 @@ use swelkie_store::report::Report;
 
 use crate::common::files::{CONTROL, RunFiles};
 use crate::common::{
-    PATIENCE, Run, command, nodes_directory, redact, report_json, text, with_enough_time,
+    PATIENCE, Run, binary, command, nodes_directory, quote, redact, report_json, split_words, text,
+    with_enough_time,
 };
 
 /// Returns a live run of a program in `tests/nodes`: 2 s at 20 operations per second.
@@ -538,7 +539,7 @@ fn missing_tracer_suggests_live_command() {
         "doctor",
     ]
     .map(|line| {
-        let mut command = command(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let mut command = command(directory.path(), &split_words(line));
         let output = command.env("SWELKIE_PORTABLE", "1").output().unwrap();
         let printed = text(&[output.stdout, output.stderr].concat());
         format!("$ swelkie {line}\n{printed}{}\n", output.status)
@@ -550,11 +551,11 @@ fn missing_tracer_suggests_live_command() {
 #[test]
 fn launcher_without_a_shebang_line_runs_through_the_shell() {
     let project = crate::common::project::Project::new();
-    let swelkie = env!("CARGO_BIN_EXE_swelkie");
+    let swelkie = quote(binary());
     project.write_script("launcher", "");
     project.write(
         "launcher",
-        &format!("exec '{swelkie}' node \"$1\"\nPK\x03\x04\0"),
+        &format!("exec {swelkie} node \"$1\"\nPK\x03\x04\0"),
     );
 
     let run = project

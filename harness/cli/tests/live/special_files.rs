@@ -7,7 +7,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::{command, text, with_timeout};
+use crate::common::{binary, command, split_words, text, with_timeout};
 
 /// Shell commands that create something other than a regular file at the path that follows.
 const CREATE_SPECIAL: [&str; 3] = ["mkfifo", "ln -s /dev/zero", "mkdir"];
@@ -27,7 +27,7 @@ fn replace(root: &str, files: &str, create: &str) -> String {
 
 #[track_caller]
 fn assert_status(directory: &Path, line: &str, expected: &[i32]) {
-    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let arguments = split_words(line);
     let output = command(directory, &arguments).output().unwrap();
     let is_expected = output
         .status
@@ -55,7 +55,7 @@ fn checker_cannot_block_a_run() {
         assert_status(directory, &format!("hunt {flags} --fail-fast"), &[1]);
 
         let maelstrom = directory.join("maelstrom");
-        symlink(env!("CARGO_BIN_EXE_swelkie"), &maelstrom).unwrap();
+        symlink(binary(), &maelstrom).unwrap();
         let status = with_timeout(Command::new(maelstrom))
             .args(format!("test {flags}").split(' '))
             .current_dir(directory)

@@ -4,7 +4,7 @@
 use serde_json::Value;
 use swelkie_testing::test_size;
 
-use crate::common::{example, program, text};
+use crate::common::{example, program, split_words, text};
 
 /// An example node, and the schedules that expose its bugs.
 struct Protocol {
@@ -59,7 +59,7 @@ impl Protocol {
         );
 
         let mut command = program();
-        command.args(arguments.split(' '));
+        command.args(split_words(&arguments));
         command.arg(example(&format!("buggy_{name}")));
         let output = command.output().expect("failed to start swelkie");
         serde_json::from_slice(&output.stdout)

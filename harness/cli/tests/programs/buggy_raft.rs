@@ -8,7 +8,7 @@ use serde_json::Value;
 use swelkie_testing::test_size;
 
 use crate::common::buggy_raft::{BUGS, CORRECT, PROGRAM, SAFETY_VIOLATIONS};
-use crate::common::{program, text};
+use crate::common::{program, split_words, text};
 
 /// Simulates `variant` under a schedule, and returns the results.
 ///
@@ -32,7 +32,7 @@ fn simulate(variant: &str, schedule: &str, seed: u64) -> Value {
 /// Runs `swelkie` with `arguments` and the path of the node, and returns the results.
 fn run(arguments: &str) -> Value {
     let mut command = program();
-    command.args(arguments.split(' ')).arg(&*PROGRAM);
+    command.args(split_words(arguments)).arg(&*PROGRAM);
     let output = command.output().expect("failed to start swelkie");
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
 }

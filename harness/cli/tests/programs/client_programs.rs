@@ -10,7 +10,7 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, swelkie, text, warning_text};
+use crate::common::{Run, nodes_directory, report_json, split_words, swelkie, text, warning_text};
 
 /// Creates a simulation in which one client runs the Python statements in `script` against a node
 /// that replies as each request tells it to. The checker accepts every history.
@@ -288,7 +288,7 @@ fn usage_errors() {
     ]
     .map(|flags| {
         let arguments = format!("test --builtin echo {flags}");
-        let output = swelkie(directory.path(), &arguments.split(' ').collect::<Vec<_>>());
+        let output = swelkie(directory.path(), &split_words(&arguments));
         assert_eq!(output.status.code(), Some(254));
         crate::common::redact(&text(&output.stderr))
     });

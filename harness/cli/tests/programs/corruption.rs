@@ -9,7 +9,9 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, fault_kinds, fault_notes, program, report_json, text, warning_text};
+use crate::common::{
+    Run, fault_kinds, fault_notes, program, report_json, split_words, text, warning_text,
+};
 
 fn cluster(reaction: &str, nodes: usize) -> Run {
     let run = Run::script("g-set", "damaged_log.py", &[reaction]);
@@ -261,7 +263,7 @@ fn shrinking_keeps_the_damage_and_removes_other_faults() {
     let arguments = "test -w g-set --bin tests/nodes/damaged_log.py --sim --node-count 1 --seed 1 \
                      --rate 10 --time-limit 2 --recovery 1 --json --faults";
     let mut test = program();
-    test.args(arguments.split(' ')).arg(&schedule);
+    test.args(split_words(arguments)).arg(&schedule);
     test.arg("--store").arg(directory.path()).arg("drop");
     let results: serde_json::Value =
         serde_json::from_slice(&test.output().unwrap().stdout).unwrap();

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-use crate::common::{nodes_directory, swelkie, text};
+use crate::common::{nodes_directory, split_words, swelkie, text};
 
 /// Builds `data_race.go` as `node` in `directory`.
 fn build(directory: &Path, flags: &[&str]) {
@@ -23,7 +23,7 @@ fn build(directory: &Path, flags: &[&str]) {
 }
 
 fn stdout(directory: &Path, command: &str) -> String {
-    let arguments: Vec<&str> = command.split(' ').collect();
+    let arguments = split_words(command);
     text(&swelkie(directory, &arguments).stdout)
 }
 

@@ -7,15 +7,16 @@ use std::path::Path;
 use super::hermetic::{Project, TEST};
 use super::virtual_time::DOCKER;
 use crate::common::runtimes::prepare;
+use crate::common::{binary, quote};
 
 /// Returns a project with the program `ci/node.sh`, which runs the shell `commands` and then a
 /// `builtin` node.
 fn project(commands: &str, builtin: &str) -> Project {
     let project = Project::new();
-    let swelkie = env!("CARGO_BIN_EXE_swelkie");
+    let swelkie = quote(binary());
     let path = project.path().join("ci/node.sh");
     fs::create_dir(path.parent().unwrap()).unwrap();
-    let script = format!("#!/bin/sh\n{commands}\nexec '{swelkie}' node {builtin}\n");
+    let script = format!("#!/bin/sh\n{commands}\nexec {swelkie} node {builtin}\n");
     fs::write(&path, script).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     project
@@ -204,7 +205,7 @@ fn nodes_are_not_blamed_for_sharing_a_host() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_is_not_blamed_for_what_another_run_left_in_a_shared_directory() {
     let leftover = tempfile::tempdir_in("/dev/shm").unwrap();
-    let commands = format!("mkdir {} || exit 1", leftover.path().display());
+    let commands = format!("mkdir {} || exit 1", quote(leftover.path()));
     let project = project(&commands, "echo");
     let docker = in_docker(&project);
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use itertools::Itertools as _;
 
-use crate::common::{nodes_directory, swelkie, text};
+use crate::common::{binary, nodes_directory, quote, swelkie, text};
 
 /// Runs a short simulation with the `words` of a command. Returns its output on one line.
 fn output(words: &str, more: &[&str]) -> String {
@@ -120,7 +120,7 @@ fn hung_executable_gets_a_command_for_gdb() {
 #[test]
 #[ignore = "slow"]
 fn contender_without_routes_leaves_the_others_their_latency() {
-    let contender = format!("file={} node shared-file", env!("CARGO_BIN_EXE_swelkie"));
+    let contender = format!("file={} node shared-file", quote(binary()));
     let words = "compare --node-count 9 --builtin set-hash:among=neighbors";
     let text = output(words, &["--contender", &contender]);
     assert!(

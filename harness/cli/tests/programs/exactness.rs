@@ -9,7 +9,7 @@ use swelkie_store::archive::Archive;
 use tempfile::TempDir;
 
 use crate::common::runtimes::prepare;
-use crate::common::{program, warning_text};
+use crate::common::{binary, program, split_words, warning_text};
 
 /// The environment variable that makes the watchdog of a debug build tick every 200 µs.
 pub(super) const FAST_TICKS: &str = "SWELKIE_TEST_FAST_TICKS";
@@ -38,7 +38,7 @@ fn simulate(swelkie: &mut Command, directory: &Path, arguments: &str) -> Records
     );
     let output = swelkie
         .current_dir(directory)
-        .args(line.split(' '))
+        .args(split_words(&line))
         .output()
         .unwrap();
     assert!(output.status.success(), "{arguments}: {output:?}");
@@ -190,7 +190,7 @@ fn run_is_unknown_if_nodes_with_assertions_never_get_their_eof() {
     let line = "test -w echo --sim --time-limit 1 --seed 1 --no-store --bin ./node assert-no-exit";
     let output = program()
         .current_dir(&build)
-        .args(line.split(' '))
+        .args(split_words(line))
         .output()
         .unwrap();
     assert!(
@@ -257,7 +257,7 @@ fn as_root_an_ordinary_user_gets_the_usual_pipes_or_a_warning() {
     // The user may be unable to reach the original. If this process wrote the copy itself, a child
     // of another test could keep the file open, and executing it would fail.
     let mut copy = Command::new("cp");
-    copy.arg(env!("CARGO_BIN_EXE_swelkie")).arg(directory);
+    copy.arg(binary()).arg(directory);
     assert!(copy.status().unwrap().success());
 
     let schedule = r#"fault = [{ kind = "kill", targets = "all", at = "300ms", for = "100ms" }]"#;

@@ -9,7 +9,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::common::{self, nodes_directory, swelkie, text};
+use crate::common::{self, nodes_directory, split_words, swelkie, text};
 
 const BUILD_C: &str = "cc -g -pthread -o node $NODES/debuggee.c";
 
@@ -47,7 +47,7 @@ impl Project {
         let line = format!(
             "test -w echo --sim --seed 1 --node-count 2 --time-limit 2 --rate 20 --no-report {options}"
         );
-        let output = swelkie(self.0.path(), &Vec::from_iter(line.split(' ')));
+        let output = swelkie(self.0.path(), &split_words(&line));
         assert_eq!(
             output.status.code(),
             Some(expected_status),

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::virtual_time::{DOCKER, with_denied_syscalls};
 use crate::common::runtimes::prepare;
-use crate::common::{nodes_directory, plain_command, text};
+use crate::common::{binary, nodes_directory, plain_command, quote, text};
 
 /// The start of a command that simulates one node.
 pub(super) const TEST: &str =
@@ -37,13 +37,11 @@ impl Project {
 
     /// Runs a shell script. `$WRAP` is a prefix for its `swelkie` commands.
     pub(super) fn shell(&self, script: &str) -> Output {
-        let swelkie = env!("CARGO_BIN_EXE_swelkie");
+        let swelkie = quote(binary());
         plain_command(Path::new("bash"))
             .current_dir(self.path())
             .arg("-c")
-            .arg(format!(
-                "swelkie() {{ $WRAP '{swelkie}' \"$@\"; }}; {script}"
-            ))
+            .arg(format!("swelkie() {{ $WRAP {swelkie} \"$@\"; }}; {script}"))
             .output()
             .unwrap()
     }

@@ -9,7 +9,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::{Cause, Report};
 
 use crate::common::runtimes::prepare;
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, split_words, swelkie, text};
 
 #[test]
 #[ignore = "slow"]
@@ -312,7 +312,7 @@ fn final_polls_suit_ordinary_designs() {
             "test -w kafka --sim --node-count 2 --concurrency 4n --rate 1000 --seed 1 --strict \
              --no-store --bin ./node {flags}"
         );
-        let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = swelkie(directory.path(), &split_words(&line));
         assert!(output.status.success(), "{}", text(&output.stdout));
     }
 }

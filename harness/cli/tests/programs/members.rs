@@ -8,7 +8,7 @@ use swelkie_engine::{Rate, ViolationKind};
 use swelkie_protocol::Seed;
 use swelkie_store::report::{Report, WarningKind};
 
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::{Run, quoted_node, report_json, split_words, swelkie, text};
 
 const PAUSE: &str = r#"fault = [{ kind = "pause", targets = ["n1"], at = "1s", for = "1.5s" }]"#;
 
@@ -112,9 +112,9 @@ fn hunt_reports_a_member_that_stops_serving() {
     let arguments = format!(
         "hunt -w lin-kv --faults pause.toml --nemesis partition --time-limit 3 --rate 30 \
          --recovery 1 --seed 1 --stress-count 1 --budget 5m --bin {} -- --poisoned n1",
-        nodes_directory().join("shared_store.py").display()
+        quoted_node("shared_store.py")
     );
-    let arguments = Vec::from_iter(arguments.split_whitespace());
+    let arguments = split_words(&arguments);
     let output = swelkie(directory.path(), &arguments);
 
     let stdout = text(&output.stdout);

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Stdio;
 
 use crate::common::project::Project;
-use crate::common::{assert_exited, command, eventually, has_exited, nodes_directory};
+use crate::common::{assert_exited, command, eventually, has_exited, nodes_directory, split_words};
 
 /// A history of Jepsen's, with a nemesis, in which the last read is stale.
 const STALE_READ: &str = r#"
@@ -161,7 +161,7 @@ fn interrupt_stops_model() {
     ] {
         let project = project();
         project.write_script("model", "sleep 300 & echo $! > tmp; mv tmp pid; wait");
-        let arguments: Vec<&str> = arguments.split(' ').collect();
+        let arguments = split_words(arguments);
         let mut command = command(project.root(), &arguments);
         let mut child = command
             .stdout(Stdio::null())

@@ -12,7 +12,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::{Report, WarningKind};
 use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, swelkie, text};
+use crate::common::{Run, quote, report_json, split_words, swelkie, text};
 
 const WORKLOADS: [&str; 7] = [
     "echo",
@@ -394,12 +394,9 @@ fn hunt_finds_a_stuck_cluster() {
         "hunt -w echo --node-count 1 --nemesis kill --seed 1 --stress-count 1 --budget 5m \
          --time-limit 2 --rate 3 --latency 0 --concurrency 1 --recovery 1 --fail-fast --no-report \
          --bin {} -- --restart",
-        node.display()
+        quote(node)
     );
-    let output = swelkie(
-        directory.path(),
-        &Vec::from_iter(arguments.split_whitespace()),
-    );
+    let output = swelkie(directory.path(), &split_words(&arguments));
 
     let stdout = text(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{stdout}");

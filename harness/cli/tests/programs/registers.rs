@@ -11,7 +11,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, seed_count, swelkie, text, with_enough_time};
+use crate::common::{Run, binary, report_json, seed_count, swelkie, text, with_enough_time};
 
 fn kinds(report: &Report) -> Vec<&str> {
     report
@@ -153,7 +153,7 @@ fn raft_is_linearizable_under_faults() {
 #[ignore = "slow"]
 fn raft_survives_cluster_wide_power_loss() {
     let schedule = "[[fault]]\nkind = \"power\"\ntargets = \"nodes\"\nat = \"2s\"\nfor = \"200ms\"\nevery = \"2s\"\n";
-    let run = Run::program("lin-kv", env!("CARGO_BIN_EXE_swelkie"), ["node", "raft"])
+    let run = Run::program("lin-kv", binary(), ["node", "raft"])
         .nodes(3)
         .schedule(schedule);
     let run = run.with(|options| {

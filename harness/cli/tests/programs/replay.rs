@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::common::{swelkie, text};
+use crate::common::{quote, split_words, swelkie, text};
 
 /// An echo node in which `HOOK` stands for a command that runs before the second echo is answered.
 const NODE: &str = r#"#!/bin/sh
@@ -32,7 +32,7 @@ fn write_node(directory: &Path, hook: &str) {
 /// Runs a command line, asserts its exit status, and returns its stdout followed by its stderr.
 #[track_caller]
 fn run(directory: &Path, line: &str, expected_status: i32) -> String {
-    let output = swelkie(directory, &Vec::from_iter(line.split(' ')));
+    let output = swelkie(directory, &split_words(line));
     let printed = text(&output.stdout) + &text(&output.stderr);
     assert_eq!(output.status.code(), Some(expected_status), "{printed}");
     printed
@@ -60,7 +60,7 @@ fn simulation_repeats_from_any_directory_without_touching_the_store() {
     run(project.path(), &format!("{RUN} --sim --node-count 2"), 0);
     let before = snapshot(project.path());
 
-    let line = format!("replay {}/store/latest --node n1", project.path().display());
+    let line = format!("replay {}/store/latest --node n1", quote(project.path()));
     let output = run(elsewhere.path(), &line, 0);
     assert!(output.contains("Identical: "), "{output}");
     assert!(

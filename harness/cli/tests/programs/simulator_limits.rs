@@ -9,7 +9,7 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
 use crate::common::runtimes::prepare;
-use crate::common::{Run, report_json, swelkie, text};
+use crate::common::{Run, report_json, split_words, swelkie, text};
 
 /// Simulates `waiting.c` with the given flags and mode, and checks the verdict.
 fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report {
@@ -20,7 +20,7 @@ fn assert_verdict(arguments: &str, validity: Validity, kinds: &[&str]) -> Report
     let line = format!(
         "test -w echo --sim --node-count 1 --time-limit 3 --seed 1 --no-report --bin ./node {arguments}"
     );
-    swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+    swelkie(directory.path(), &split_words(&line));
     let report = Archive::open(&directory.path().join("store/latest"))
         .unwrap()
         .report;
@@ -193,8 +193,7 @@ fn node_may_damage_its_data_directory() {
             );
             std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
             let line = "test -w echo --sim --node-count 1 --time-limit 3 --seed 1 --keep none --faults faults.toml --bin sh -- -c";
-            let mut command =
-                crate::common::command(directory.path(), &line.split(' ').collect::<Vec<_>>());
+            let mut command = crate::common::command(directory.path(), &split_words(line));
             command
                 .arg(format!(r#"{damage}; sync; exec "$0" plain"#))
                 .arg(&node[0]);

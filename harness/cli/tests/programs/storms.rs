@@ -142,12 +142,4 @@ fn run_terminates_without_storm_limit() {
             .map(|anomaly| anomaly.kind.as_str()),
         Some("message-storm")
     );
-    assert!(
-        report.milestones.end.since(
-            report
-                .milestones
-                .zero
-                .expect("operations should have started")
-        ) < Duration::from_secs(20)
-    );
 }

@@ -1,7 +1,7 @@
 //! The paths in a suite file, which must mean the same from every directory.
 
 use crate::common::project::Project;
-use crate::common::{swelkie, text};
+use crate::common::{binary, quote, swelkie, text};
 
 /// A suite that uses every key that takes a path.
 const SUITE: &str = r#"
@@ -47,7 +47,7 @@ while read step; do echo "${step%%,*}"',"states":[]}'; done"#;
 /// Writes the files of the suite into `project/`. The directories above and below get files of the
 /// same names, which fail any test that uses them.
 fn write_files(root: &Project) {
-    let binary = env!("CARGO_BIN_EXE_swelkie");
+    let binary = quote(binary());
     for (name, commands) in [
         (
             "node.sh",

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::common::project::{Finished, Project};
-use crate::common::{nodes_directory, text};
+use crate::common::{nodes_directory, quote, quoted_node, text};
 
 const RUST_DEBUG: &str = "rustc --edition 2024 -o node $NODES/locks.rs";
 #[cfg(target_arch = "x86_64")]
@@ -60,7 +60,7 @@ fn race_behind_a_script_is_found_and_repeats() {
     // The node is a child of the script, which starts another program later.
     let script = format!(
         "(sleep 0.01; exec sleep 9) &\n{} copies\nexit",
-        project.path("node").display()
+        quote(project.path("node"))
     );
     project.write_script("start", &script);
     assert_caught(&project, "3a cont", "./start", "INVALID: lost");
@@ -106,7 +106,7 @@ fn bugs_in_go_are_found() {
 fn mistakes_in_python_are_found() {
     let project = Project::new();
     let node = nodes_directory().join("racing/batches.py");
-    let node = node.display();
+    let node = quote(node);
 
     for (test, mistake, evidence) in [
         ("3b contention", "clears", "INVALID: lost"),
@@ -140,8 +140,8 @@ fn pauses_are_mentioned_only_if_a_node_has_several_threads() {
     for (script, has_threads) in [("duplicate_values.py", true), ("local_set.py", false)] {
         let run = project.run(&format!(
             "test -w broadcast --node-count 2 --rate 50 --time-limit 1 --recovery 1 --sim --explore \
-             --seed 1 --assert ops.ok<1 --no-report --bin '{}'",
-            nodes_directory().join(script).display()
+             --seed 1 --assert ops.ok<1 --no-report --bin {}",
+            quoted_node(script)
         ));
         assert_eq!(run.status, 1, "{run}");
         for text in ["paused at random moments", "swelkie shrink"] {

@@ -4,19 +4,19 @@ use std::process::Output;
 
 use swelkie_testing::test_size;
 
-use crate::common::{nodes_directory, program};
+use crate::common::{nodes_directory, program, quote, split_words};
 
 const WORKLOADS: [&str; 2] = ["txn-list-append", "txn-rw-register"];
 
 /// Runs a 5 s simulation with concurrent transactions.
 fn simulate(workload: &str, node: &str, flags: &str) -> Output {
     let script = nodes_directory().join("transactions.py");
-    let node = node.replace("SCRIPT", script.to_str().expect("UTF-8"));
+    let node = node.replace("SCRIPT", &quote(script));
     let line = format!(
         "test -w {workload} --sim --run-to-end --no-store --seed 1 --time-limit 5 --rate 100 --concurrency 12 --latency 3 {flags} {node}"
     );
     program()
-        .args(line.split_whitespace())
+        .args(split_words(&line))
         .output()
         .expect("swelkie should start")
 }
@@ -144,8 +144,8 @@ for line in sys.stdin:
 "#;
     let line = "test -w txn-list-append --sim --seed 1 --no-store --json --time-limit 1 --rate 20 --recovery 0";
     let output = (program()
-        .args(line.split(' '))
-        .args(node.split(' '))
+        .args(split_words(line))
+        .args(split_words(node))
         .arg(script))
     .output();
     let stdout = output.expect("swelkie should start").stdout;

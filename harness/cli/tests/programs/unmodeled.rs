@@ -9,8 +9,8 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::warning_text;
 use crate::common::{Run, report_json, swelkie, text};
+use crate::common::{split_words, warning_text};
 
 const POWER_FAILURES: &str =
     "[[fault]]\nkind = 'power'\ntargets = 'all'\nat = '500ms'\nfor = '100ms'\nevery = '500ms'\n";
@@ -258,7 +258,7 @@ fn bad_start_date_is_rejected() {
         ),
     ] {
         let line = format!("test -w echo {flags}");
-        let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = swelkie(directory.path(), &split_words(&line));
         assert_eq!(output.status.code(), Some(254), "{flags}");
         assert!(text(&output.stderr).contains(expected), "{output:?}");
     }

@@ -11,7 +11,7 @@ use swelkie_store::report::Report;
 
 use crate::common::project::Project;
 use crate::common::{
-    Run, command, eventually, nodes_directory, report_json, text, with_enough_time,
+    Run, command, eventually, nodes_directory, report_json, split_words, text, with_enough_time,
 };
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
@@ -151,7 +151,7 @@ fn busy_waiting_is_noted_once() {
         // until the test ends it.
         let project = Project::new();
         let line = "test -w echo --sim --node-count 1 --time-limit 1000000 --seed 1 --bin";
-        let mut child = command(project.root(), &Vec::from_iter(line.split(' ')))
+        let mut child = command(project.root(), &split_words(line))
             .arg(&node)
             .args(["--", mode])
             .stderr(File::create(project.path("stderr")).unwrap())

@@ -11,7 +11,10 @@ use swelkie_store::report::{Determinism, WarningKind};
 
 use super::exactness::FAST_TICKS;
 use crate::common::runtimes::{TICKING, prepare};
-use crate::common::{Run, eventually, nodes_directory, program, report_json, swelkie, text};
+use crate::common::{
+    Run, binary, eventually, nodes_directory, program, quote, report_json, split_words, swelkie,
+    text,
+};
 
 /// Simulates `node` for 3 s under faults, and returns the history, message journal and schedule.
 fn simulate(node: &[String], store: &Path, has_fast_ticks: bool) -> Vec<Vec<u8>> {
@@ -21,7 +24,7 @@ fn simulate(node: &[String], store: &Path, has_fast_ticks: bool) -> Vec<Vec<u8>>
     }
     let run = "test -w echo --sim --node-count 3 --time-limit 3 --rate 20 --latency 10 --seed 7 \
                --nemesis partition,kill,pause --nemesis-interval 0.7 --no-report";
-    command.args(run.split(' ')).arg("--store").arg(store);
+    command.args(split_words(run)).arg("--store").arg(store);
     command
         .arg("--bin")
         .arg(&node[0])
@@ -100,7 +103,7 @@ fn run_directory_may_be_in_shared_memory() {
     let line = "test -w echo --sim --node-count 1 --time-limit 1 --no-store --bin";
     let mut command = program();
     command.current_dir(&directory).env("TMPDIR", shared.path());
-    command.args(line.split(' '));
+    command.args(split_words(line));
     command.args([env!("CARGO_BIN_EXE_swelkie"), "node", "echo"]);
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -115,7 +118,7 @@ fn programs_see_a_fixed_machine() {
     let run = |seed| {
         let line =
             format!("test -w echo --sim --node-count 1 --no-report --seed {seed} --bin ./node");
-        let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = swelkie(directory.path(), &split_words(&line));
         let latest = directory.path().join("store/latest");
         let archive = Archive::open(&latest).unwrap_or_else(|error| panic!("{error}: {output:?}"));
         let log = std::fs::read_to_string(latest.join("nodes/n0.stderr.log")).expect("a log");
@@ -145,9 +148,9 @@ fn programs_see_a_fixed_machine() {
 fn traced_node_matches_builtin_at_any_job_count() {
     let [built_in, serial, parallel] = ["--builtin flood", "--jobs 1 --bin ./s node flood", "--jobs 3 --bin ./s node flood"].map(|flags| {
         let directory = tempfile::tempdir().unwrap();
-        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_swelkie"), directory.path().join("s")).unwrap();
+        std::os::unix::fs::symlink(binary(), directory.path().join("s")).unwrap();
         let line = format!("test -w broadcast --sim --time-limit 3 --latency 20 --no-report --keep all --seed 1 --stress-count 3 {flags}");
-        let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = swelkie(directory.path(), &split_words(&line));
         assert!(output.status.success(), "{output:?}");
         let runs = directory.path().join("store/broadcast").read_dir().expect("runs").flatten();
         let runs = runs.map(|run| {
@@ -403,7 +406,7 @@ fn tracer_features_require_sim_and_bin() {
     ] {
         let output = program()
             .args(["test", "-w", "broadcast"])
-            .args(line.split(' '))
+            .args(split_words(line))
             .output();
         let output = output.expect("swelkie should start");
         assert_eq!(output.status.code(), Some(254), "{line}: {output:?}");
@@ -420,7 +423,7 @@ pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
     let wrapper = prepare("deny_syscalls.c", directory);
     let mut command = Command::new(&wrapper[0]);
     command
-        .args(calls.split_whitespace())
+        .args(split_words(calls))
         .args(["--", env!("CARGO_BIN_EXE_swelkie")]);
     command.current_dir(directory);
     command
@@ -436,7 +439,7 @@ fn restricted_container_is_deterministic_with_warning() {
     let simulate = |store: &str| {
         let mut command = with_denied_syscalls(DOCKER, directory.path());
         let output = command
-            .args(run.split(' '))
+            .args(split_words(run))
             .arg(&node)
             .args(["--store", store])
             .output();
@@ -521,7 +524,7 @@ fn audit_finds_state_shared_between_runs() {
     let cache = directory.path().join("cache");
     let script = format!(
         "sleep 0.1; test -e {0} && cat {0}; echo known > {0}; cat",
-        cache.display()
+        quote(&cache)
     );
     let audit = |script: &str| {
         let run = [
@@ -584,7 +587,7 @@ fn killed_harness_leaves_no_tracees() {
     let mut command = program();
     let run = "test -w echo --sim --node-count 3 --time-limit 1000000 --bin python3 --";
     command
-        .args(run.split(' '))
+        .args(split_words(run))
         .arg(nodes_directory().join("ticking/threads.py"))
         .arg(marker);
     let command = command

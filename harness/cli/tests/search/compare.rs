@@ -6,7 +6,7 @@ use std::process::Output;
 use serde_json::Value;
 
 use crate::common::project::Project;
-use crate::common::{nodes_directory, program, redact, text};
+use crate::common::{nodes_directory, program, quote, redact, split_words, text};
 
 fn compare(directory: &Path, line: &str) -> Output {
     let mut command = program();
@@ -25,7 +25,7 @@ fn builtins_and_programs_are_ranked_together() {
     let program = nodes_directory().join("gossip.py");
     let line = format!(
         "--builtin flood --builtin flood-retry --bin {} --json --sort median --csv board.csv {SHORT}",
-        program.display()
+        quote(&program)
     );
     let output = compare(directory.path(), &line);
     let out = text(&output.stdout);
@@ -375,7 +375,9 @@ fn each_priority_has_a_latency_with_a_unit() {
     let directory = tempfile::tempdir().unwrap();
     let run = |line: &str| {
         let mut command = program();
-        command.args(line.split(' ')).current_dir(directory.path());
+        command
+            .args(split_words(line))
+            .current_dir(directory.path());
         text(&command.output().unwrap().stdout)
     };
 

@@ -13,7 +13,7 @@ use swelkie::{FaultKind, Harness, Registry, RunError, RunSpec, UsageError};
 use swelkie_store::archive::Archive;
 use tempfile::TempDir;
 
-use crate::common::{example, plain_command, swelkie, text};
+use crate::common::{example, plain_command, quote, split_words, swelkie, text};
 
 /// A run in which a partition makes `relay` lose values.
 const PARTITIONED: &str = "test -w broadcast --builtin relay --sim --seed 1 --node-count 3 \
@@ -43,7 +43,7 @@ impl Project {
     #[track_caller]
     fn run(&self, arguments: &str, status: i32) -> String {
         let output = plain_command(&self.program)
-            .args(arguments.split_whitespace())
+            .args(split_words(arguments))
             .current_dir(self.path())
             .output()
             .unwrap();
@@ -76,7 +76,7 @@ fn failure_is_explained_and_commands_name_the_program() {
     let project = Project::new();
     let printed = project.run(PARTITIONED, 1);
 
-    let program = project.program.display();
+    let program = quote(&project.program);
     assert_contains(&printed, &format!("{program} test "));
     assert_contains(&printed, &format!("{program} show "));
     assert!(!printed.contains(" swelkie "), "{printed}");
@@ -99,7 +99,7 @@ fn stored_run_needs_the_program_that_has_its_node() {
     for arguments in [&["shrink"][..], &["replay", "--node", "n0"]] {
         let output = swelkie(project.path(), arguments);
         assert_eq!(output.status.code(), Some(254));
-        let help = format!("registers the node: {}", project.program.display());
+        let help = format!("registers the node: {}", quote(&project.program));
         assert_contains(&text(&output.stderr), &help);
     }
 

@@ -12,13 +12,13 @@ use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, ioctl_tiocsctty, kill_process_group, setsid};
 
 use crate::common::project::Project;
-use crate::common::{command, eventually, set_signal_action};
+use crate::common::{command, eventually, set_signal_action, split_words};
 
 /// Returns a hunt whose first run fails, and that goes on for long.
 fn hunt(project: &Project) -> Command {
     let line =
         "hunt -w echo --builtin broken-echo-garbles --seed 1 --jobs 1 --budget 10m --junit all.xml";
-    let mut hunt = command(project.root(), &Vec::from_iter(line.split(' ')));
+    let mut hunt = command(project.root(), &split_words(line));
     fs::create_dir(project.path("tmp")).unwrap();
     hunt.env("TMPDIR", project.path("tmp"));
     set_signal_action(&mut hunt, libc::SIGHUP, libc::SIG_DFL);

@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::common::project::Project;
-use crate::common::{command, redact};
+use crate::common::{command, quote, redact, split_words};
 
 const SUITE: &str = r#"
 [defaults]
@@ -42,7 +42,7 @@ fn download_shards(line: &str, count: usize) -> Project {
         let store = machine.path("results");
         machine.run(&format!(
             "{line} --shard {index}/{count} --store {}",
-            store.display()
+            quote(&store)
         ));
         fs::rename(store, merger.path(&format!("artifacts/{index}"))).unwrap();
     }
@@ -266,7 +266,7 @@ fn stopped_shard_is_reported() {
         let project = Project::new();
         let line = "test -w echo --builtin echo --sim --time-limit 1 --seed 1 --stress-duration 1h \
                     --jobs 1 --shard 1/1";
-        let arguments: Vec<&str> = line.split_whitespace().collect();
+        let arguments = split_words(line);
         let mut child = command(project.root(), &arguments)
             .stdout(Stdio::null())
             .stderr(Stdio::piped())

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::common::project::Project;
-use crate::common::{runtimes, with_enough_time};
+use crate::common::{quote, runtimes, with_enough_time};
 
 /// Returns the schedule of the run to which `test --shrink` minimizes the run with `flags`.
 fn minimized_schedule(project: &Project, flags: &str) -> Value {
@@ -176,7 +176,7 @@ fn result_does_not_depend_on_jobs() {
     let run = project.path("store/latest").canonicalize().unwrap();
 
     let results = [1, 4].map(|jobs| {
-        let shrunk = project.run(&format!("shrink {} --jobs {jobs}", run.display()));
+        let shrunk = project.run(&format!("shrink {} --jobs {jobs}", quote(&run)));
         let sizes = shrunk.stdout.lines().next().unwrap().to_owned();
         (
             sizes,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use regex_lite::Regex;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{command, example};
+use crate::common::{command, example, quote, split_words};
 
 /// The line in which a hunt has logged its profile.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ impl Profile {
     fn measure_with_seed(flags: &str, seed: u64) -> Profile {
         let directory = tempfile::tempdir().unwrap();
         let line = format!("hunt --jobs 1 {flags}");
-        let mut hunt = command(directory.path(), &Vec::from_iter(line.split(' ')))
+        let mut hunt = command(directory.path(), &split_words(&line))
             .env("RUST_LOG", "swelkie_search::profile=info")
             .env("SWELKIE_TEST_PROFILE_SEED", seed.to_string())
             .stdout(Stdio::null())
@@ -113,7 +113,7 @@ fn messages_that_carry_the_whole_database_grow() {
 fn failover_that_outlasts_the_first_pauses_is_measured() {
     // The heartbeats of this node suggest a failover within 3 s, but it takes 5 s.
     let node = crate::common::nodes_directory().join("slow_failover.py");
-    let profile = Profile::measure(&format!("-w echo --bin {}", node.display()));
+    let profile = Profile::measure(&format!("-w echo --bin {}", quote(node)));
     assert_eq!(profile.field("has_failover"), "true");
     assert!(profile.duration("time_scale") > millis(3000), "{profile:?}");
 }
@@ -131,7 +131,7 @@ fn profile_includes_the_delays_of_the_users_schedule_but_not_its_faults() {
 
     let profile = Profile::measure(&format!(
         "-w broadcast --builtin flood-retry --node-count 3 --faults {}",
-        file.path().display()
+        quote(file.path())
     ));
     assert_eq!(profile.duration("scheduled_latency"), millis(400));
     assert!(
@@ -167,7 +167,7 @@ fn quick_failover_is_noticed() {
     // The election timeout is between 75 and 150 ms.
     let flags = format!(
         "-w lin-kv --bin {} read-index 0.5",
-        example("buggy_raft").display()
+        quote(example("buggy_raft"))
     );
     for seed in 0..3 {
         let profile = Profile::measure_with_seed(&flags, seed);
@@ -190,7 +190,7 @@ fn nightly_luck_decides_no_property_of_a_profile() {
     ];
 
     let [raft, paxos, log] =
-        ["buggy_raft", "buggy_paxos", "buggy_log"].map(|name| example(name).display().to_string());
+        ["buggy_raft", "buggy_paxos", "buggy_log"].map(|name| quote(example(name)));
     for (flags, has_failover) in [
         (format!("-w lin-kv --bin {raft} log-reads"), true),
         (format!("-w lin-kv --bin {raft} read-index 0.5"), true),

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::common::project::Project;
-use crate::common::redact;
+use crate::common::{quote, redact};
 
 /// A test of `flood` without faults, to which a test appends keys.
 const FLOOD_TEST: &str = "
@@ -48,7 +48,7 @@ fn shrunk_run_finds_its_program_in_another_checkout() {
     let shrink = project.run(&format!(
         "test -w broadcast --bin {} --node-count 2 --topology pair.json --seed 1 --time-limit 100ms \
          --rate 100 --recovery 100ms --shrink",
-        project.path("bin/node").display()
+        quote(project.path("bin/node"))
     ));
     let file = shrink.fact("regression").rsplit(' ').next().unwrap();
     let suite = project.read(file);
@@ -63,13 +63,13 @@ fn shrunk_run_finds_its_program_in_another_checkout() {
     // The file finds the root of its project from any directory.
     let file = checkout.path("tests/regressions/gossip.toml");
     let elsewhere = Project::new();
-    let plan = elsewhere.run(&format!("suite {} --dry-run", file.display()));
+    let plan = elsewhere.run(&format!("suite {} --dry-run", quote(&file)));
     assert_eq!(plan.status, 0, "{plan}");
 
     // A file outside the project refers to the current directory.
     let outside = elsewhere.path("gossip.toml");
     fs::rename(file, &outside).unwrap();
-    let plan = checkout.run(&format!("suite {} --dry-run", outside.display()));
+    let plan = checkout.run(&format!("suite {} --dry-run", quote(&outside)));
     assert_eq!(plan.status, 0, "{plan}");
 }
 

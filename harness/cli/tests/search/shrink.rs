@@ -7,14 +7,17 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie_store::report::Report;
 
-use crate::common::{command, eventually, redact, swelkie, text, with_enough_time};
+use crate::common::{
+    binary, command, eventually, printed_arguments, quote, redact, split_words, swelkie, text,
+    with_enough_time,
+};
 
 #[test]
 fn shrinks_to_one_fault_on_two_nodes() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "test -w broadcast --builtin flood --sim --time-limit 20 --rate 20 --latency 20 \
                  --nemesis partition,pause --nemesis-interval 3 --seed 3 --shrink";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &split_words(flags));
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{stdout}");
     assert!(stdout.contains("\nlost/not-retried: "), "{stdout}");
@@ -24,12 +27,8 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let reproduce = minimized
         .lines()
         .find_map(|line| line.strip_prefix("reproduce "));
-    let mut reproduce: Vec<&str> = reproduce
-        .expect(&stdout)
-        .split_whitespace()
-        .skip(1)
-        .collect();
-    reproduce.push("--json");
+    let mut reproduce = printed_arguments(reproduce.expect(&stdout));
+    reproduce.push("--json".into());
     let run = swelkie(temp.path(), &reproduce);
     let report = Report::from_json(&run.stdout).expect("a report");
     assert_eq!(report.anomalies[0].kind, "lost");
@@ -44,7 +43,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
 fn valid_run_cannot_be_shrunk() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "test -w echo --builtin echo --sim --time-limit 1 --seed 1";
-    swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    swelkie(temp.path(), &split_words(flags));
     let run = swelkie(temp.path(), &["shrink"]);
     let stderr = text(&run.stderr);
     assert_eq!(run.status.code(), Some(254), "{stderr}");
@@ -56,7 +55,7 @@ fn valid_run_cannot_be_shrunk() {
 fn hunt_finds_and_reproduces_each_cause() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w broadcast --builtin flood --seed 1 --stress-count 2";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &split_words(flags));
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{stdout}");
     let directory = temp.path().join("store/hunt/1-1");
@@ -78,12 +77,8 @@ fn hunt_finds_and_reproduces_each_cause() {
                 .join(report_path.expect(&stdout).trim())
                 .exists()
         );
-        let mut reproduce: Vec<&str> = reproduce
-            .expect(&stdout)
-            .split_whitespace()
-            .skip(1)
-            .collect();
-        reproduce.push("--json");
+        let mut reproduce = printed_arguments(reproduce.expect(&stdout));
+        reproduce.push("--json".into());
         let run = swelkie(temp.path(), &reproduce);
         let report = Report::from_json(&run.stdout).expect("a report");
         assert!(
@@ -97,7 +92,7 @@ fn hunt_finds_and_reproduces_each_cause() {
 fn hunt_passes_correct_node() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w unique-ids --builtin unique-ids --seed 1 --stress-count 3";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &split_words(flags));
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(0), "{stdout}");
     assert!(stdout.starts_with("Passed: no failures in "), "{stdout}");
@@ -111,7 +106,7 @@ fn hunt_with_only_undecided_runs_is_incomplete() {
     let attempt = |budget: Duration| {
         let flags =
             format!("hunt -w echo --builtin echo --seed 1 --time-limit 0 --budget {budget:?}");
-        let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+        let run = swelkie(temp.path(), &split_words(&flags));
         let stdout = text(&run.stdout);
         assert_eq!(run.status.code(), Some(2), "{stdout}");
         stdout
@@ -126,7 +121,7 @@ fn undecided_hunt_gives_the_reason_of_its_first_run() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "hunt -w echo --builtin echo --seed 1 --stress-count 1 --node-count 2 \
                  --time-limit 1 --availability majority";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let run = swelkie(temp.path(), &split_words(flags));
     let stdout = text(&run.stdout)
         .split_whitespace()
         .collect::<Vec<_>>()
@@ -141,10 +136,7 @@ fn hunt_does_not_count_undecided_runs_as_failed() {
     // At this rate, only some runs both write and read.
     let flags = "hunt -w broadcast --builtin flood-retry --sim --seed 1 --rate 0.00001 \
                  --time-limit 1 --stress-count 3";
-    let run = swelkie(
-        directory.path(),
-        &flags.split_whitespace().collect::<Vec<_>>(),
-    );
+    let run = swelkie(directory.path(), &split_words(flags));
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(2), "{stdout}");
     assert!(stdout.starts_with("INCOMPLETE: no failures"), "{stdout}");
@@ -230,7 +222,7 @@ fn failure_of_the_machine_fails_a_hunt_and_keeps_its_finding() {
 fn regression_test_that_cannot_be_written_is_printed() {
     let temp = tempfile::tempdir().unwrap();
     let flags = "test -w echo --bin false --node-count 1 --seed 1";
-    swelkie(temp.path(), &flags.split(' ').collect::<Vec<_>>());
+    swelkie(temp.path(), &split_words(flags));
     std::fs::create_dir(temp.path().join("store/latest/regression.toml")).unwrap();
 
     let run = swelkie(temp.path(), &["shrink"]);
@@ -245,7 +237,7 @@ fn exhausted_budget_does_not_blame_the_node() {
     // A canceled run cannot lose a value, because it has no final reads.
     let flags = "test -w broadcast --builtin broken-never-gossip --node-count 2 --time-limit 1 \
                  --rate 50 --concurrency 20 --recovery 200ms --seed 1";
-    swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    swelkie(temp.path(), &split_words(flags));
     let run = swelkie(temp.path(), &["shrink", "--budget", "1us"]);
     let stderr = text(&run.stderr);
     assert_eq!(run.status.code(), Some(254), "{stderr}");
@@ -259,7 +251,7 @@ fn run_is_shrunk_after_its_store_was_moved() {
     std::fs::write(project.path().join("pair.json"), topology).unwrap();
     let flags = "test -w broadcast --builtin broken-never-gossip --sim --node-count 2 \
                  --topology pair.json --time-limit 2 --seed 1";
-    let arguments: Vec<&str> = flags.split_whitespace().collect();
+    let arguments = split_words(flags);
     let run = swelkie(project.path(), &arguments);
     assert_eq!(run.status.code(), Some(1), "{}", text(&run.stderr));
 
@@ -277,10 +269,7 @@ fn run_is_shrunk_and_replayed_from_another_directory() {
     let project = tempfile::tempdir().unwrap();
     let elsewhere = tempfile::tempdir().unwrap();
     // The program, its argument, the topology and the store are all relative paths.
-    let script = format!(
-        "exec {} node broken-never-gossip",
-        env!("CARGO_BIN_EXE_swelkie")
-    );
+    let script = format!("exec {} node broken-never-gossip", quote(binary()));
     std::fs::write(project.path().join("node.sh"), script).unwrap();
     std::os::unix::fs::symlink("/bin/sh", project.path().join("shell")).unwrap();
     std::fs::write(
@@ -290,10 +279,7 @@ fn run_is_shrunk_and_replayed_from_another_directory() {
     .unwrap();
     let flags = "test -w broadcast --bin shell --node-count 2 --topology pair.json --seed 1 \
                  --time-limit 100ms --rate 100 --recovery 100ms -- node.sh";
-    let run = swelkie(
-        project.path(),
-        &flags.split_whitespace().collect::<Vec<_>>(),
-    );
+    let run = swelkie(project.path(), &split_words(flags));
     assert_eq!(run.status.code(), Some(1), "{}", text(&run.stderr));
 
     let latest = project.path().join("store/latest");

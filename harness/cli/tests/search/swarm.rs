@@ -9,12 +9,14 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use swelkie_store::archive::Archive;
 
-use crate::common::{command, swelkie, text, with_enough_time};
+use crate::common::{
+    command, printed_arguments, quoted_node, split_words, swelkie, text, with_enough_time,
+};
 
 /// Runs a hunt and returns its JSON.
 fn hunt(directory: &Path, flags: &str) -> Value {
     let line = format!("hunt --json --seed 1 --budget 10m {flags}");
-    let output = swelkie(directory, &Vec::from_iter(line.split(' ')));
+    let output = swelkie(directory, &split_words(&line));
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
 }
 
@@ -44,8 +46,8 @@ fn write_checker(directory: &Path, body: &str) {
 /// Runs the reproduce command of a finding on the built-in `node`. Returns the exit status.
 fn reproduce(directory: &Path, finding: &Value, node: &str) -> Option<i32> {
     let command = finding["command"].as_str().expect("a command");
-    let arguments = command.split(' ').skip(1).chain(["--builtin", node]);
-    swelkie(directory, &Vec::from_iter(arguments)).status.code()
+    let arguments = printed_arguments(&format!("{command} --builtin {node}"));
+    swelkie(directory, &arguments).status.code()
 }
 
 #[test]
@@ -154,7 +156,7 @@ fn unfinished_shrinking_is_labeled() {
     let command = only_finding(&results)["shrink_command"].as_str().unwrap();
 
     write_checker(directory.path(), "echo bad; exit 1");
-    let arguments = Vec::from_iter(command.split(' ').skip(1));
+    let arguments = printed_arguments(command);
     assert_eq!(swelkie(directory.path(), &arguments).status.code(), Some(1));
 }
 
@@ -296,7 +298,7 @@ fn unusable_store_is_reported_before_the_search() {
     write_checker(directory.path(), "touch \"$(dirname \"$0\")/checked\"");
 
     let line = "hunt -w echo --builtin echo --stress-count 1 --checker ./check --store file/store";
-    let output = swelkie(directory.path(), &Vec::from_iter(line.split(' ')));
+    let output = swelkie(directory.path(), &split_words(line));
     let error = text(&output.stderr);
     assert!(
         error.contains("file/store") && error.contains("--store"),
@@ -318,7 +320,7 @@ fn inconclusive_anomaly_is_no_finding() {
 #[ignore = "slow"]
 fn diskless_node_is_crashed_only_once() {
     let directory = tempfile::tempdir().unwrap();
-    let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
+    let node = quoted_node("local_set.py");
     let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");
     let results = hunt(directory.path(), &flags);
     let finding = only_finding(&results);
@@ -333,10 +335,7 @@ fn diskless_node_is_crashed_only_once() {
 #[ignore = "slow"]
 fn node_that_resets_its_state_in_a_service_is_not_told_that_it_stores_nothing() {
     let directory = tempfile::tempdir().unwrap();
-    let node = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/nodes/service_counter.py"
-    );
+    let node = quoted_node("service_counter.py");
     let flags = format!(
         "-w g-counter --node-count 1 --concurrency 1 --rate 5 --nemesis kill --fail-fast \
          --bin {node} -- reset"

@@ -7,7 +7,7 @@ use std::process::{Output, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::project::Project;
-use crate::common::{program, swelkie, text};
+use crate::common::{program, split_words, swelkie, text};
 
 fn threshold(directory: &Path, arguments: &[&str]) -> Output {
     swelkie(directory, &[&["lab", "threshold"], arguments].concat())
@@ -327,7 +327,7 @@ fn interrupted_search_keeps_the_rows_that_it_has_announced() {
     project.write("share.py", include_str!("../nodes/share.py"));
     let line = "lab threshold --bin python3 --vary p=0..1 --n 2 --trials 1000000 -- share.py {p}";
     let mut child = program()
-        .args(line.split(' '))
+        .args(split_words(line))
         .current_dir(project.path(""))
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

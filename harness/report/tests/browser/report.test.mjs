@@ -190,7 +190,7 @@ test("windowed report lists its omissions", async () => {
   runSwelkie(["report", runDirectory("lost"), "--from", "3s", "--to", "6s", "--out", path], 0);
   await withPage(path, {}, async (page) => {
     await ready(page);
-    assert.match(await textOf(page, "#omissions"), /3\.000 s to 6\.000 s.*swelkie report/);
+    assert.match(await textOf(page, "#omissions"), /3\.000 s to 6\.000 s.*swelkie'? report/);
     assert.equal(await page.locator(".failure").count(), 0);
     await page.click(".cause.current .jump");
   });

@@ -273,9 +273,7 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
     let permanent = &resolved.faults.plan.network.permanent;
     let run = RunInfo {
         command: harness.format_command(spec),
-        program: harness
-            .custom_program()
-            .map(|program| program.to_string_lossy().into_owned()),
+        program: Some(harness.program.to_string_lossy().into_owned()),
         custom_node: harness.tests_custom_node(spec),
         has_resolved_args: spec.has_resolved_args,
         ignores_topology: crate::plan::ignores_topology(spec, &harness.registry),

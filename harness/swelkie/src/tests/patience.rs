@@ -411,7 +411,7 @@ impl Observer for FirstFinding {
 
 #[test]
 fn interrupted_hunt_stores_its_finding_without_another_run() {
-    let store = tempfile::tempdir().unwrap();
+    let store = swelkie_testing::resolved_temp_dir();
     let mut options = options::<Forgetful<true>>();
     options.search.jobs = Some(1);
     let harness = options.harness.clone();
