@@ -204,13 +204,15 @@ impl Settings {
         }
     }
 
-    /// Returns all names and values without units, for machine-readable output.
+    /// Returns the parameters that the spec sets, without units, for machine-readable output.
+    /// Defaults are left out, because a parameter such as `share` can make them irrelevant.
     ///
     /// Durations are in milliseconds and get the suffix `-ms`, as in `interval-ms`. `never` becomes
     /// `inf`, and fractions range from 0 to 1.
     #[doc(hidden)]
     pub fn unitless(&self) -> impl Iterator<Item = (String, String)> {
-        self.values.iter().map(|(&name, &setting)| match setting {
+        let given = self.values.iter().filter(|(name, _)| self.is_given(name));
+        given.map(|(&name, &setting)| match setting {
             Setting::Duration(value) | Setting::Period(Some(value)) => {
                 let millis = value.as_nanos() as f64 / 1e6;
                 (format!("{name}-ms"), millis.to_string())

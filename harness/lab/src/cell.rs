@@ -22,6 +22,7 @@ use swelkie_workloads::topology::{Shape, Topology, TopologyError};
 use super::estimate::ExpectedValue;
 use super::interval::Moments;
 use super::measure::{Detail, Metric, Scale};
+use super::sweep::Number;
 use super::{Adjacency, Broadcast, Conditions, Origin};
 
 /// One combination of conditions in an experiment, which is run for many trials.
@@ -76,6 +77,10 @@ pub struct Cell {
     pub written: Vec<(String, String)>,
     /// The `(name, value)` pairs that distinguish this cell from the others in its experiment.
     pub labels: Vec<(String, String)>,
+    /// The `label` of the cell's block, which names its series in tables and charts.
+    pub series: Option<String>,
+    /// The settings that a chart can have on its x axis.
+    pub numbers: Vec<Number>,
     /// The expected results.
     pub expect: Vec<Expectation>,
 }
@@ -161,9 +166,6 @@ pub struct Expectation {
 
 /// The name under which the strategy appears in a cell's labels and in [`Cell::named_conditions`].
 pub(crate) const STRATEGY: &str = "strategy";
-
-/// The name under which the round length appears in [`Cell::named_conditions`].
-pub(crate) const ROUND_MS: &str = "round-ms";
 
 /// The value that [`Cell::named_conditions`] gives to a limit that is not set.
 const UNLIMITED: &str = "inf";
@@ -314,7 +316,7 @@ impl Cell {
         parsed.expect("the strategy was validated")
     }
 
-    /// Returns all conditions and strategy parameters as `(name, value)` pairs, for CSV and charts.
+    /// Returns all conditions and the written strategy parameters as `(name, value)` pairs.
     ///
     /// Durations are in milliseconds, fractions range from 0 to 1, and sizes are in bytes. A
     /// parameter with the same name as a condition is prefixed with the name of the strategy.
@@ -366,7 +368,7 @@ impl Cell {
             ("until", self.until.to_string()),
             ("idle-ms", idle),
             ("horizon-ms", format_millis(self.horizon)),
-            (ROUND_MS, format_millis(self.round)),
+            ("round-ms", format_millis(self.round)),
         ]
     }
 

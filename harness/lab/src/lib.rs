@@ -40,6 +40,7 @@ pub mod measure;
 mod members;
 pub mod result;
 pub mod runner;
+pub mod sweep;
 #[cfg(test)]
 mod tests;
 mod theory;

@@ -15,9 +15,10 @@ use super::effect::Ineffective;
 use super::estimate::{Agreement, Estimate, ExpectedValue};
 use super::interval::Confidence;
 use super::measure::{Measurements, Metric, Scale};
+use super::sweep::Number;
 
 /// The version of the result format and of the simulation. Older results are not reused.
-pub const VERSION: u32 = 11;
+pub const VERSION: u32 = 12;
 
 /// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,6 +29,10 @@ pub struct CellResult {
     pub key: String,
     /// The `(name, value)` pairs that distinguish the cell from the others in its experiment.
     pub labels: Vec<(String, String)>,
+    /// The `label` of the cell's block, which names its series in tables and charts.
+    pub series: Option<String>,
+    /// The settings that a chart can have on its x axis.
+    pub numbers: Vec<Number>,
     /// The strategy and its parameters.
     pub strategy: String,
     /// All conditions as `(name, value)` pairs, including those that do not vary.
@@ -69,6 +74,8 @@ impl CellResult {
             version: VERSION,
             key: key(cell, seed, measurements.trials()),
             labels: cell.labels.clone(),
+            series: cell.series.clone(),
+            numbers: cell.numbers.clone(),
             strategy: cell.strategy.clone(),
             conditions: cell.named_conditions(),
             ineffective: cell.ineffective_conditions(measurements.activity),
@@ -90,18 +97,15 @@ impl CellResult {
         Some(value)
     }
 
-    /// Formats a condition for a chart, as in `loss 0.05` or `topology grid (no effect)`.
-    pub(crate) fn format_condition(&self, name: &str, value: &str) -> String {
-        // Conditions that are durations have the suffix `-ms`, which their keys in the experiment
-        // lack.
-        let key = name.strip_suffix("-ms").unwrap_or(name);
+    /// Returns the `value` of the condition `name`, marked as in `grid (no effect)` if necessary.
+    pub(crate) fn with_mark(&self, name: &str, value: &str) -> String {
         match self
             .ineffective
             .iter()
-            .find(|condition| condition.name == key)
+            .find(|condition| condition.name == name)
         {
-            Some(condition) => format!("{name} {value} {}", condition.mark()),
-            None => format!("{name} {value}"),
+            Some(condition) => format!("{value} {}", condition.mark()),
+            None => value.to_owned(),
         }
     }
 
@@ -109,7 +113,7 @@ impl CellResult {
     pub(crate) fn format_labels(&self) -> String {
         let labels = self.labels.iter();
         labels
-            .map(|(name, value)| self.format_condition(name, value))
+            .map(|(name, value)| format!("{name} {}", self.with_mark(name, value)))
             .join(", ")
     }
 

@@ -99,12 +99,8 @@ fn fanout_thresholds_match_table() {
 
 #[test]
 fn loss_acts_like_reduced_fanout() {
-    assert_agrees(
-        "loss",
-        2_000,
-        |cell| cell.nodes == 25 && cell.loss < 0.01,
-        1,
-    );
+    let filter = |cell: &Cell| cell.nodes == 25 && !cell.full && !cell.expect.is_empty();
+    assert_agrees("loss", 2_000, filter, 7);
 }
 
 #[test]
@@ -161,6 +157,11 @@ fn immune_nodes_act_like_failed_links() {
 }
 
 #[test]
+fn uplink_delays_the_center_of_a_star() {
+    assert_agrees("uplink", 100, |cell| !cell.expect.is_empty(), 1);
+}
+
+#[test]
 fn static_views_cost_three_messages_per_node() {
     let filter = |cell: &Cell| cell.nodes <= 100 && cell.broadcasts == 1 && !cell.expect.is_empty();
     assert_agrees("neighborhoods", 1_000, filter, 2);
@@ -169,18 +170,24 @@ fn static_views_cost_three_messages_per_node() {
 #[test]
 #[ignore = "takes minutes in a debug build; use `swelkie lab run mean` instead"]
 fn nightly_required_fanout_is_ln_n_plus_c() {
-    assert_agrees("mean", 5_000, |_| true, 5);
+    assert_agrees("mean", 5_000, |cell| !cell.expect.is_empty(), 5);
 }
 
 #[test]
 #[ignore = "slow"]
 fn every_experiment_has_one_table_at_100_columns() {
     for (name, _) in shipped::list() {
-        let experiment = experiment(name);
+        let mut experiment = experiment(name);
+        experiment.prepare(false);
+        assert!(
+            experiment.cells.len() <= 24,
+            "{name} is too long for a screen"
+        );
+
         // The smallest cells are enough to give each label and each metric its column.
         let cells = experiment.cells.iter();
         let results: Vec<_> = cells
-            .filter(|cell| !cell.full && cell.nodes <= 1024)
+            .filter(|cell| cell.nodes <= 1024)
             .map(|cell| {
                 runner::run_cell(cell, experiment.seed, 1, control())
                     .unwrap()
@@ -188,7 +195,7 @@ fn every_experiment_has_one_table_at_100_columns() {
             })
             .collect();
 
-        let metrics = table::shown_metrics(&experiment.metrics, &results);
+        let metrics = experiment.shown_metrics(&results);
         let text = table::brief(&results, &metrics).render(Some(100));
         assert!(!text.contains("\n\n"), "{}:\n{text}", experiment.name);
     }

@@ -171,6 +171,10 @@ fn format_summary(
     } = results;
     let mut out = summary_writer();
 
+    // A written conclusion answers the question in the title.
+    if experiment.conclusion.is_some() {
+        out.wrapped(&safe(&experiment.title), 0);
+    }
     for sentence in results.conclusion(experiment) {
         out.wrapped(&safe(&sentence), 0);
     }
@@ -178,7 +182,7 @@ fn format_summary(
         out.wrapped(&safe(&note), 2);
     }
 
-    let metrics = table::shown_metrics(&experiment.metrics, cells);
+    let metrics = experiment.shown_metrics(cells);
     for table in [table::brief(cells, &metrics), table::thresholds(thresholds)] {
         write_table(&mut out, &table);
     }
@@ -259,7 +263,7 @@ fn save_page(experiment: &Experiment, results: &ExperimentResults, directory: &P
     Ok(())
 }
 
-/// Returns the HTML report, whose headline is the conclusion.
+/// Returns the HTML report, which opens with the title and the conclusion.
 fn page(experiment: &Experiment, results: &ExperimentResults) -> Page {
     let (status, verdict) = results.verdict();
     // Only a problem gets a badge. "Passed" would seem to be about the conclusion, which may well

@@ -62,6 +62,7 @@ impl RunningShard {
             trials: experiment.trials,
             seed: experiment.seed.0,
             metrics: experiment.metrics.clone(),
+            x: experiment.x.clone(),
             cells: definitions.collect(),
             results: BTreeMap::new(),
         });
@@ -174,6 +175,7 @@ impl MergedExperiment {
                 description: shard.description,
                 source: shard.source,
                 metrics: shard.metrics,
+                x: shard.x,
                 trials: shard.trials,
                 full_trials: shard.trials,
                 seed: Seed(shard.seed),

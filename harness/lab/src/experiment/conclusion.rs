@@ -21,6 +21,24 @@ use crate::threshold::{Search, Threshold, peak};
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 const COST: Metric = Metric::MessagesPerNode;
 
+/// The conditions that a strategy has to cope with. Strategies are ranked only if they were measured
+/// under the same such conditions.
+const ENVIRONMENT: [&str; 13] = [
+    "nodes",
+    "topology",
+    "latency-ms",
+    "latency-shape",
+    "loss",
+    "immune",
+    "immune-hubs",
+    "uplink",
+    "payload",
+    "faults",
+    "origin",
+    "broadcasts",
+    "every-ms",
+];
+
 /// The fraction of trials in which a strategy must reach all nodes to be recommended. The sentence
 /// says "about 99%", but the limit is 98.5%, because the table may round that to 99%, and the
 /// sentence must not contradict the table.
@@ -181,10 +199,9 @@ fn estimate(cell: &CellResult, metric: Metric) -> Option<Estimate> {
 
 /// Returns the conditions that each of the `cells` had to cope with, in a canonical order.
 fn environments<'a>(cells: &[&'a CellResult]) -> Vec<Vec<Option<&'a str>>> {
-    let names = super::html::ENVIRONMENT.into_iter().chain(["topology"]);
     cells
         .iter()
-        .map(|cell| names.clone().map(|name| cell.condition(name)).collect())
+        .map(|cell| ENVIRONMENT.map(|name| cell.condition(name)).to_vec())
         .sorted()
         .collect()
 }

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools as _;
 use swelkie_protocol::Seed;
-use swelkie_protocol::diagnostic::{Diagnostic, Spanned};
+use swelkie_protocol::diagnostic::{Diagnostic, Spanned, did_you_mean};
 use swelkie_protocol::units::parse_fraction;
 
 use super::file::{Block, SearchBlock, Values};
@@ -14,6 +15,7 @@ use super::values::CellParser;
 use crate::cell::{Cell, Expectation, STRATEGY};
 use crate::estimate::ExpectedValue;
 use crate::measure::Metric;
+use crate::sweep::{self, Number, XAxis};
 use crate::threshold::{
     Candidates, CandidatesError, STRATEGY_BUDGET, Search, TARGET, default_trials, min_trials,
     placeholder,
@@ -51,7 +53,6 @@ pub(super) fn check_variables(loader: &Loader, blocks: &[&Block]) -> Result<(), 
 pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Cell>, Diagnostic> {
     let defaults = loader.defaults();
     let mut cells = Vec::new();
-    let mut descriptions = Vec::new();
     let mut seen = BTreeSet::new();
 
     for spanned in blocks {
@@ -65,25 +66,65 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
             cell.expect = expectations(loader, block, index, count)?;
             parser.check(&cell)?;
 
+            let label = block.label.as_ref().or(defaults.label.as_ref());
+            cell.series = label.map(|label| label.get_ref().clone());
+            cell.numbers = sweep::numbers(&cell, parser.get(STRATEGY).unwrap_or_default());
+
             // A strategy that does not use a variable gives the same cell for all its values.
-            if seen.insert((cell.key(), written_expectations(&cell))) {
-                descriptions.push(CellParser::description(&cell));
+            if seen.insert((cell.key(), cell.series.clone(), written_expectations(&cell))) {
                 cells.push(cell);
             }
         }
     }
 
-    // Assign labels last. They name the values that differ between cells, so all cells must be
-    // known.
+    assign_labels(&mut cells);
+    Ok(cells)
+}
+
+/// Labels each of the `cells` with the values in which it differs from the others.
+pub(super) fn assign_labels(cells: &mut [Cell]) {
+    let descriptions: Vec<_> = cells.iter().map(CellParser::description).collect();
     for (cell, labels) in cells.iter_mut().zip(labels(&descriptions)) {
         cell.labels = labels;
     }
     // A single cell still needs a label for its row in the tables.
-    if let [cell] = cells.as_mut_slice() {
+    if let [cell] = cells {
         cell.labels
             .push((STRATEGY.to_owned(), cell.strategy.clone()));
     }
-    Ok(cells)
+}
+
+/// Parses the key `x`. If a setting and a metric have the same name, it means the setting.
+pub(super) fn x_axis(
+    loader: &Loader,
+    x: &Spanned<String>,
+    cells: &[Cell],
+) -> Result<XAxis, Diagnostic> {
+    let name = x.get_ref();
+    if cells.is_empty() {
+        return Err(loader.error(x.span(), "`x` does not apply to threshold searches"));
+    }
+
+    let numbers = cells.iter().flat_map(|cell| &cell.numbers);
+    let mut names: Vec<&str> = numbers.flat_map(Number::names).unique().collect();
+    if names.contains(&name.as_str()) {
+        return Ok(XAxis::Setting(name.clone()));
+    }
+    if let Ok(metric) = name.parse() {
+        return Ok(XAxis::Metric(metric));
+    }
+
+    let expected = format!(
+        "expected a metric, or a numeric setting: {}",
+        names.join(", ")
+    );
+    for metric in Metric::all() {
+        names.push(metric.name());
+    }
+    Err(loader
+        .error(x.span(), format!("invalid value `{name}` for `x`"))
+        .with_label(expected)
+        .with_suggestion(did_you_mean(name, names)))
 }
 
 /// Returns the expected values of `cell` in a form that can be ordered.
@@ -106,6 +147,9 @@ pub(super) fn threshold_searches(
 
     for spanned in blocks {
         let block = spanned.get_ref();
+        if let Some(label) = &block.conditions.label {
+            return Err(loader.error(label.span(), "`label` does not apply to threshold searches"));
+        }
         let combinations = search_combinations(block, defaults);
         let count = combinations.len();
 

@@ -24,6 +24,7 @@ pub(super) struct ExperimentFile {
     pub description: String,
     pub source: String,
     pub metrics: Vec<Metric>,
+    pub x: Option<Spanned<String>>,
     pub seed: u64,
     pub trials: Option<NonZeroU64>,
     #[serde(rename = "full-trials")]
@@ -82,6 +83,8 @@ pub struct Block {
     pub expect: BTreeMap<Metric, Values>,
     /// `true` if the block runs only with `--full`.
     pub full: bool,
+    /// The name of the block's series in tables and charts.
+    pub label: Option<Spanned<String>>,
 }
 
 impl Block {

@@ -82,13 +82,18 @@ impl Description {
         }
 
         for (name, value) in &self.parameters {
-            let label = if Block::keys().contains(&name.as_str()) {
-                format!("{}.{name}", self.strategy)
-            } else {
-                name.clone()
-            };
-            values.push((label, value.clone()));
+            values.push((parameter_label(&self.strategy, name), value.clone()));
         }
         values
+    }
+}
+
+/// Returns the header of a parameter's column. If a condition has the same name as the parameter,
+/// the header includes the strategy, as in `rumor.loss`.
+pub(crate) fn parameter_label(strategy: &str, name: &str) -> String {
+    if Block::keys().contains(&name) {
+        format!("{strategy}.{name}")
+    } else {
+        name.to_owned()
     }
 }

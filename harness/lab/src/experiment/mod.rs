@@ -31,10 +31,13 @@ use swelkie_protocol::diagnostic::{Diagnostic, Source, Spanned};
 
 use crate::cell::Cell;
 use crate::measure::Metric;
+use crate::result::CellResult;
+use crate::sweep::XAxis;
 use crate::threshold::Search;
 use file::ExperimentFile;
 pub use file::{Block, SearchBlock, Values};
 use load::Loader;
+pub(crate) use matrix::parameter_label;
 
 /// The default number of trials per cell.
 const DEFAULT_TRIALS: u64 = 10_000;
@@ -61,6 +64,8 @@ pub struct Experiment {
     pub source: String,
     /// The metrics that the experiment is about. If empty, they are the default ones.
     pub metrics: Vec<Metric>,
+    /// The quantity on the x axis of the charts, if the experiment chooses one.
+    pub x: Option<XAxis>,
     /// The number of trials per cell.
     pub trials: u64,
     /// The number of trials per cell with `--full`.
@@ -110,6 +115,9 @@ impl Experiment {
             .collect();
         expand::check_variables(&loader, &blocks)?;
 
+        let cells = expand::cells(&loader, &file.cells)?;
+        let x = file.x.map(|x| expand::x_axis(&loader, &x, &cells));
+
         let trials = file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         Ok(Experiment {
@@ -120,13 +128,14 @@ impl Experiment {
             description: file.description,
             source: file.source,
             metrics: file.metrics,
+            x: x.transpose()?,
             trials,
             full_trials: match file.full_trials {
                 Some(trials) => trials.get(),
                 None => trials.saturating_mul(FULL_TRIALS_FACTOR),
             },
             seed: Seed(file.seed),
-            cells: expand::cells(&loader, &file.cells)?,
+            cells,
             searches: expand::threshold_searches(&loader, &file.threshold)?,
         })
     }
@@ -159,12 +168,25 @@ impl Experiment {
             description: String::new(),
             source: String::new(),
             metrics: Vec::new(),
+            x: None,
             trials: 0,
             full_trials: 0,
             seed,
             cells: Vec::new(),
             searches,
         })
+    }
+
+    /// Returns the metrics that the table of `results` shows, including a metric on the x axis.
+    #[must_use]
+    pub fn shown_metrics(&self, results: &[CellResult]) -> Vec<Metric> {
+        let mut metrics = table::shown_metrics(&self.metrics, results);
+        if let Some(XAxis::Metric(metric)) = self.x
+            && !metrics.contains(&metric)
+        {
+            metrics.push(metric);
+        }
+        metrics
     }
 
     /// Applies `--full`. If `full` is set, runs more trials. Otherwise removes the
@@ -174,6 +196,7 @@ impl Experiment {
             self.trials = self.full_trials;
         } else {
             self.cells.retain(|cell| !cell.full);
+            expand::assign_labels(&mut self.cells);
             self.searches.retain(|search| !search.cell.full);
         }
     }

@@ -1,5 +1,6 @@
 //! Result tables for the terminal and the HTML report, and CSV export.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use itertools::Itertools as _;
@@ -152,10 +153,36 @@ fn label_columns(results: &[(&Labels, &[Ineffective])]) -> Table {
     }
 }
 
-/// Builds a table of `metrics` without their intervals, with one row per cell.
+/// Builds a table of the settings that distinguish the cells, with one row per cell.
+pub(super) fn settings(results: &[CellResult]) -> Table {
+    let labels: Vec<_> = results
+        .iter()
+        .map(|result| (&result.labels, result.ineffective.as_slice()))
+        .collect();
+    label_columns(&labels)
+}
+
+/// Builds a table of `metrics` without their intervals, with one row per cell. The name of a series
+/// replaces the settings that it stands for.
 #[must_use]
 pub fn brief(results: &[CellResult], metrics: &[Metric]) -> Table {
-    let mut table = metric_columns(results, metrics, format_brief);
+    let mut table = settings(results);
+    for column in (0..table.headers.len()).rev() {
+        let mut texts = BTreeMap::new();
+        let is_implied = results.iter().zip(&table.rows).all(|(result, row)| {
+            let mut marked = result.ineffective.iter();
+            result.series.is_some()
+                && *texts.entry(&result.series).or_insert(&row[column]) == &row[column]
+                && marked.all(|condition| condition.name != table.headers[column])
+        });
+        if is_implied {
+            for row in table.rows.iter_mut().chain([&mut table.headers]) {
+                row.remove(column);
+            }
+        }
+    }
+
+    add_results(&mut table, results, metrics, format_brief);
     table
         .headers
         .extend(metrics.iter().map(|metric| metric.heading()));
@@ -164,42 +191,47 @@ pub fn brief(results: &[CellResult], metrics: &[Metric]) -> Table {
 
 /// Builds a table of `metrics` with their intervals, with one row per cell.
 pub(super) fn detailed(results: &[CellResult], metrics: &[Metric]) -> Table {
-    let mut table = metric_columns(results, metrics, format_estimate);
+    let mut table = settings(results);
+    add_results(&mut table, results, metrics, format_estimate);
     table.headers.extend(metrics.iter().map(Metric::to_string));
     table
 }
 
-/// Returns a table of labels and metrics. The caller must add the headers of the metrics.
-fn metric_columns(
-    results: &[CellResult],
-    metrics: &[Metric],
-    format: fn(Metric, &Estimate) -> String,
-) -> Table {
-    let labels: Vec<_> = results
-        .iter()
-        .map(|result| (&result.labels, result.ineffective.as_slice()))
-        .collect();
-    let mut table = label_columns(&labels);
+/// A function that formats an estimate of a metric.
+type Format = fn(Metric, &Estimate) -> String;
+
+/// Adds the names of the series and the metrics to a `table` of settings. The caller must add the
+/// headers of the metrics.
+fn add_results(table: &mut Table, results: &[CellResult], metrics: &[Metric], format: Format) {
+    let has_series = results.iter().any(|result| result.series.is_some());
+    if has_series {
+        table.headers.insert(0, "series".to_owned());
+    }
+    table.text_columns = table.headers.len();
 
     for (row, result) in table.rows.iter_mut().zip(results) {
-        for &metric in metrics {
-            row.push(match result.estimate(metric, Confidence::P95) {
-                Some(estimate) => {
-                    bound_mark(result, metric).to_owned() + &format(metric, &estimate)
-                }
-                None => NO_DATA.to_owned(),
-            });
+        if has_series {
+            row.insert(
+                0,
+                text::printable(result.series.as_deref().unwrap_or_default()),
+            );
         }
+        row.extend(
+            metrics
+                .iter()
+                .map(|&metric| format_cell(result, metric, format)),
+        );
     }
-    table
 }
 
-/// Returns `≥` if `metric` is only a lower bound in `result`, and otherwise an empty string.
-pub(super) fn bound_mark(result: &CellResult, metric: Metric) -> &'static str {
-    if result.is_lower_bound(metric) {
-        "≥"
-    } else {
-        ""
+/// Formats a metric of `result`, with a `≥` if it is only a lower bound.
+pub(super) fn format_cell(result: &CellResult, metric: Metric, format: Format) -> String {
+    match result.estimate(metric, Confidence::P95) {
+        Some(estimate) if result.is_lower_bound(metric) => {
+            format!("≥{}", format(metric, &estimate))
+        }
+        Some(estimate) => format(metric, &estimate),
+        None => NO_DATA.to_owned(),
     }
 }
 
@@ -298,7 +330,7 @@ fn describe_cells(cells: &[CellResult]) -> Option<String> {
     let first = cells.first()?;
     let mut parts = vec![text::counted(first.trials(), "trial", "trials")];
 
-    let columns = brief(cells, &[]).headers;
+    let columns = settings(cells).headers;
     let lacks_column = |name: &str| columns.iter().all(|column| column != name);
     if lacks_column("nodes") {
         parts.push(text::counted(first.scale.nodes.into(), "node", "nodes"));

@@ -97,6 +97,8 @@ impl<'a> CellParser<'a> {
             full: false,
             written: self.written_conditions(),
             labels: Vec::new(),
+            series: None,
+            numbers: Vec::new(),
             expect: Vec::new(),
         })
     }

@@ -204,20 +204,25 @@ impl Page {
     }
 
     fn header(&self) -> Markup {
+        // An experiment's answer is too long for a heading, so its question takes that place.
+        let is_experiment = self.kind == PageKind::Experiment;
         html! {
             p.masthead {
                 strong { "Swelkie" } " "
                 span.page-kind { (self.kind.label()) } " "
-                span.subject { (safe_line(&self.subject)) }
+                @if !is_experiment { span.subject { (safe_line(&self.subject)) } }
             }
             h1 {
                 @if let Some(badge) = self.badge { (badge.render()) " " }
-                @if self.kind == PageKind::Comparison {
+                @if is_experiment {
+                    (safe_line(&self.subject))
+                } @else if self.kind == PageKind::Comparison {
                     @for line in self.headline.lines() { span.headline { (safe_line(line)) } }
                 } @else {
                     span.headline { (safe_line(&self.headline)) }
                 }
             }
+            @if is_experiment { p.prose.headline { (with_code(&safe_line(&self.headline))) } }
             (facts(&self.facts))
         }
     }

@@ -89,6 +89,12 @@ async function drawThreshold() {
   await savePicture("threshold.png", report, { width: 640, height: 900 }, (page) => around(page.locator(".figures figure").first()));
 }
 
+async function drawSparse() {
+  const out = scratch();
+  runSwelkie([...words("lab run sparse"), "--out", out], 0);
+  await savePicture("sparse.png", join(out, "sparse/report.html"), { width: 700, height: 900 }, (page) => around(page.locator(".figures figure").first()));
+}
+
 async function drawSampling() {
   // This is the search for `./ring` in lab.md.
   const out = scratch();
@@ -110,6 +116,7 @@ try {
   await drawReport();
   await drawCounterexample();
   await drawThreshold();
+  await drawSparse();
   await drawSampling();
   await drawComparison();
 } finally {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertionMarks, assertionTooltip } from "../../src/html/assets/assertions.js";
 import { TimeAxis } from "../../src/html/assets/axis.js";
-import { makeBins, quantilesPerBin, niceTicks } from "../../src/html/assets/bins.js";
+import { logTicks, makeBins, quantilesPerBin, niceTicks } from "../../src/html/assets/bins.js";
 import { findCauses, findEffects } from "../../src/html/assets/causes.js";
 import { prettyJson } from "../../src/html/assets/details.js";
 import { payloadText } from "../../src/html/assets/event-text.js";
@@ -179,4 +179,10 @@ test("lag chart agrees with the lag metrics", async () => {
   const finite = lags.filter(Number.isFinite);
   assert.ok(sends.every((index) => f[fIndex[index]] === "send") && metrics["kafka.unseen"] > 0);
   assert.deepEqual([sends.length, sends.length - finite.length, Math.max(...finite) / 1e6], ["sent", "unseen", "lag.max"].map((name) => metrics[`kafka.${name}`]));
+});
+
+test("a logarithmic axis has ticks at 2 and 5, and labels them if there is room", () => {
+  const ticks = [100, 200, 500, 1000];
+  assert.deepEqual(logTicks(2, 3, 150), { ticks, labeled: ticks });
+  assert.deepEqual(logTicks(2, 3, 20), { ticks, labeled: [100, 1000] });
 });

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_lab::estimate::ExpectedValue;
 use swelkie_lab::measure::Metric;
 use swelkie_lab::result::CellResult;
+use swelkie_lab::sweep::XAxis;
 use swelkie_spec::RunSpec;
 
 use crate::search::HuntReport;
@@ -64,6 +65,8 @@ pub struct ExperimentShard {
     pub seed: u64,
     /// The metrics to show, unless they are the default ones.
     pub metrics: Vec<Metric>,
+    /// The quantity on the x axis of the charts, if the experiment chooses one.
+    pub x: Option<XAxis>,
     /// All cells, including those of other shards.
     pub cells: Vec<CellDefinition>,
     /// The results of this shard, by the index of their cell.

@@ -419,7 +419,8 @@ fn loads_topology_from_file() {
 #[test]
 fn csv_has_column_for_every_condition() {
     let directory = tempfile::tempdir().expect("a directory");
-    let experiment = "trials = 2\n[defaults]\nstrategy = [\"sample:fanout=4\", \"rumor\", \"views\"]\n\
+    let experiment = "trials = 2\n[defaults]\nstrategy = ['sample:fanout=4', 'rumor:loss=counter', \
+        'views:picks=2,redraw=never']\n\
         nodes = 9\nloss = \"5%\"\nlatency = \"10ms exponential\"\nuplink = \"1MB/s\"\npayload = \"1KB\"";
     let rows = measure(directory.path(), experiment);
     let row_for = |strategy: &str| {
@@ -442,6 +443,12 @@ fn csv_has_column_for_every_condition() {
     ] {
         assert_eq!(row_for(strategy)[column], expected, "{strategy}, {column}");
     }
+
+    // A share replaces the default fanout, so the row must not claim that fanout.
+    let rules = "trials = 1\ndefaults.strategy = ['sample:share=63%', 'sample:fanout=3']";
+    let rows = measure(directory.path(), rules);
+    assert_eq!([&rows[0]["share"], &rows[0]["fanout"]], ["0.63", ""]);
+    assert!(!rows[0].contains_key("probability"));
 }
 
 #[test]
@@ -573,6 +580,7 @@ fn written_conclusion_is_a_note_below_the_measured_sentence() {
     let page = fs::read_to_string(directory.path().join("store/lab/five/report.html")).unwrap();
     assert_eq!(page.matches("Three are enough.").count(), 1);
     assert!(page.contains("note: Three are enough."));
+    assert!(page.contains(r#"five</h1><p class="prose headline">All nodes"#));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use itertools::Itertools as _;
 use plotters::coord::ranged1d::{DefaultFormatting, KeyPointHint, Ranged};
 use plotters::coord::types::RangedCoordf64;
 
@@ -20,6 +21,9 @@ const NEAR_ZERO: f64 = 0.6;
 /// The factor by which a logarithmic axis extends beyond its values.
 const LOGARITHMIC_MARGIN: f64 = 1.1;
 
+/// The factor by which a logarithmic axis extends further down, to make room for zero.
+const ZERO_GAP: f64 = 3.0;
+
 /// The fraction of their spread by which a linear axis extends beyond its values.
 const LINEAR_MARGIN: f64 = 0.05;
 
@@ -27,10 +31,47 @@ const LINEAR_MARGIN: f64 = 0.05;
 #[derive(Clone, Debug)]
 pub(crate) struct Axis {
     pub range: Range<f64>,
-    pub logarithmic: bool,
+    logarithmic: bool,
+    /// `true` if the start of a logarithmic axis stands for zero.
+    has_zero: bool,
 }
 
 impl Axis {
+    pub(super) fn linear(range: Range<f64>) -> Axis {
+        Axis {
+            range,
+            logarithmic: false,
+            has_zero: false,
+        }
+    }
+
+    /// Creates a linear axis that starts at zero and covers the finite `values`.
+    pub(super) fn from_zero(values: impl Iterator<Item = f64>) -> Axis {
+        let max = values
+            .filter(|value| PLOTTABLE.contains(value))
+            .reduce(f64::max);
+        Axis::linear(0.0..max.unwrap_or(1.0) * (1.0 + LINEAR_MARGIN))
+    }
+
+    /// Creates a logarithmic axis that covers `values`. Zero gets a tick below all other values.
+    pub(super) fn logarithmic(values: impl Iterator<Item = f64> + Clone) -> Axis {
+        let has_zero = values.clone().any(|value| value <= 0.0);
+        let positive = values.filter(|value| PLOTTABLE.contains(value));
+        let (min, max) = positive.minmax().into_option().unwrap_or((1.0, 1.0));
+        let gap = if has_zero { ZERO_GAP } else { 1.0 };
+        Axis {
+            range: min / LOGARITHMIC_MARGIN / gap..max * LOGARITHMIC_MARGIN,
+            logarithmic: true,
+            has_zero,
+        }
+    }
+
+    /// Returns the text along the axis, which says so if the axis is logarithmic.
+    pub(super) fn title(&self, label: &str) -> String {
+        let scale = if self.logarithmic { ", log scale" } else { "" };
+        format!("{label}{scale}")
+    }
+
     /// Fits an axis to `values`.
     ///
     /// The axis is logarithmic if the values differ by a large factor. A linear axis starts at zero
@@ -43,18 +84,16 @@ impl Axis {
             });
 
         // Each range has a small margin, so that no marker is cut off at the edge.
-        let logarithmic = min > 0.0 && max / min >= LOGARITHMIC_RATIO;
-        let range = if min > max {
+        if min > max {
             // There are no plottable values.
-            0.0..1.0
-        } else if logarithmic {
-            min / LOGARITHMIC_MARGIN..max * LOGARITHMIC_MARGIN
+            Axis::linear(0.0..1.0)
+        } else if min > 0.0 && max / min >= LOGARITHMIC_RATIO {
+            Axis::logarithmic([min, max].into_iter())
         } else if min >= 0.0 && min < NEAR_ZERO * max {
-            0.0..max * (1.0 + LINEAR_MARGIN)
+            Axis::from_zero([max].into_iter())
         } else {
-            padded(min, max, linear_margin(min, max))
-        };
-        Axis { range, logarithmic }
+            Axis::linear(padded(min, max, linear_margin(min, max)))
+        }
     }
 
     /// Creates a linear axis that just covers `values`, of which at least one is not NaN.
@@ -66,10 +105,7 @@ impl Axis {
         } else {
             linear_margin(min, max)
         };
-        Axis {
-            range: padded(min, max, margin),
-            logarithmic: false,
-        }
+        Axis::linear(padded(min, max, margin))
     }
 
     /// Creates a [tight](Axis::tight) axis, which is logarithmic if one large value would otherwise
@@ -80,10 +116,7 @@ impl Axis {
         if min <= 0.0 || max / min < COMPACT_RATIO {
             return Axis::tight(values);
         }
-        Axis {
-            range: min / LOGARITHMIC_MARGIN..max * LOGARITHMIC_MARGIN,
-            logarithmic: true,
-        }
+        Axis::logarithmic(values)
     }
 
     /// Moves a value outside the range, such as an infinite one, to the nearest end of the axis.
@@ -105,11 +138,18 @@ impl Ranged for Axis {
             }
         };
         let range = scale(self.range.start)..scale(self.range.end);
-        RangedCoordf64::from(range).map(&scale(*value), limit)
+        RangedCoordf64::from(range).map(&scale(self.clamp(*value)), limit)
     }
 
     fn key_points<Hint: KeyPointHint>(&self, hint: Hint) -> Vec<f64> {
-        if self.logarithmic {
+        if self.has_zero {
+            let positive = self.range.start * ZERO_GAP..self.range.end;
+            [
+                vec![0.0],
+                logarithmic_ticks(&positive, hint.max_num_points()),
+            ]
+            .concat()
+        } else if self.logarithmic {
             logarithmic_ticks(&self.range, hint.max_num_points())
         } else {
             RangedCoordf64::from(self.range.clone()).key_points(hint)
@@ -140,6 +180,10 @@ fn logarithmic_ticks(range: &Range<f64>, limit: usize) -> Vec<f64> {
             ticks.extend(multiples.iter().map(|multiple| multiple * power));
         }
         ticks.retain(|tick| range.contains(tick));
+        if ticks.len() < 2 && range.end < 10.0 * range.start {
+            // The range is so narrow that evenly spaced ticks suit it.
+            return RangedCoordf64::from(range.clone()).key_points(limit);
+        }
         if ticks.len() <= limit {
             return ticks;
         }

@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::Range;
 
+use itertools::Itertools as _;
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
@@ -49,6 +50,19 @@ const DOT_RADIUS: i32 = 3;
 /// A ring is larger than a dot, so that both are visible where they coincide.
 const RING_RADIUS: i32 = 5;
 
+/// The markers of an experiment's series: a character for the legend, and the corners in pixels.
+/// They are hollow and differ in shape, so that a series stays visible where it equals another.
+const MARKERS: [(char, &[(i32, i32)]); 5] = [
+    ('□', &[(-6, -6), (6, -6), (6, 6), (-6, 6)]),
+    ('◇', &[(0, -5), (5, 0), (0, 5), (-5, 0)]),
+    ('△', &[(0, -7), (6, 4), (-6, 4)]),
+    ('▽', &[(0, 7), (6, -4), (-6, -4)]),
+    ('▷', &[(7, 0), (-4, 6), (-4, -6)]),
+];
+
+/// The path of an arrow that points to the right, in pixels.
+const ARROW: [(i32, i32); 5] = [(0, 0), (20, 0), (14, -4), (20, 0), (14, 4)];
+
 pub(crate) type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 type Plot<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<Axis, Axis>>;
 pub(crate) type DrawResult = Result<(), DrawingAreaErrorKind<io::Error>>;
@@ -72,9 +86,9 @@ pub(crate) struct Chart {
     title: String,
     x_label: String,
     y_label: String,
-    x: Axis,
-    y: Axis,
-    series: Vec<Series>,
+    pub(super) x: Axis,
+    pub(super) y: Axis,
+    pub(super) series: Vec<Series>,
     /// The texts beside points, the most important first.
     labels: Vec<Label>,
     bands: Vec<Band>,
@@ -100,17 +114,22 @@ pub(super) struct Band {
 /// A named sequence of points.
 #[derive(Clone, Debug)]
 pub(crate) struct Series {
-    name: String,
-    points: Vec<Point>,
+    pub(super) name: String,
+    pub(super) points: Vec<Point>,
     kind: Kind,
     /// An index in the [`PALETTE`]. By default, it is the position of the series in its chart.
     color: Option<usize>,
 }
 
+/// The way in which a series is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     /// A colored line with dots and error bars.
     Measured,
+    /// A colored line with error bars, and with one of the [`MARKERS`].
+    Sweep,
+    /// Like `Baseline`, but with dashes whose spacing differs from that of other series.
+    Level,
     /// A colored line without dots.
     Line,
     /// Colored dots and error bars without a line.
@@ -130,6 +149,8 @@ pub(crate) struct Point {
     pub y: f64,
     pub low: f64,
     pub high: f64,
+    /// Whether `x` and `y`, in this order, are only lower bounds.
+    pub is_lower_bound: [bool; 2],
 }
 
 impl Point {
@@ -140,17 +161,18 @@ impl Point {
             y,
             low: y,
             high: y,
+            is_lower_bound: [false; 2],
         }
     }
 }
 
 impl Series {
-    pub(super) fn measured(name: &str, points: Vec<Point>) -> Series {
+    pub(super) fn new(kind: Kind, name: &str, points: Vec<Point>) -> Series {
         let name = if name.is_empty() { "measured" } else { name };
         Series {
             name: name.to_owned(),
             points,
-            kind: Kind::Measured,
+            kind,
             color: None,
         }
     }
@@ -160,40 +182,9 @@ impl Series {
         self
     }
 
-    pub(super) fn scattered(name: &str, points: Vec<Point>) -> Series {
-        Series {
-            kind: Kind::Scattered,
-            ..Series::measured(name, points)
-        }
-    }
-
     pub(super) fn baseline(name: &str, y: f64) -> Series {
         // The point's x is NaN, so that it does not affect the range of the x axis.
-        Series {
-            kind: Kind::Baseline,
-            ..Series::measured(name, vec![Point::new(f64::NAN, y)])
-        }
-    }
-
-    pub(super) fn reference(name: &str, points: Vec<Point>) -> Series {
-        Series {
-            kind: Kind::Reference,
-            ..Series::measured(name, points)
-        }
-    }
-
-    pub(super) fn line(name: &str, points: Vec<Point>) -> Series {
-        Series {
-            kind: Kind::Line,
-            ..Series::measured(name, points)
-        }
-    }
-
-    pub(super) fn rings(name: &str, points: Vec<Point>) -> Series {
-        Series {
-            kind: Kind::Rings,
-            ..Series::measured(name, points)
-        }
+        Series::new(Kind::Baseline, name, vec![Point::new(f64::NAN, y)])
     }
 }
 
@@ -256,29 +247,36 @@ impl Chart {
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     pub(super) fn render(&self) -> Markup {
         let svg = svg(SIZE, |canvas| self.draw(canvas));
+        let mut points = self.series.iter().flat_map(|series| &series.points);
+        let has_arrows = points.any(|point| point.is_lower_bound.contains(&true));
         html! {
             figure {
                 figcaption { (self.title) }
                 div role="img" aria-label=(self.title) { (svg) }
                 ul {
-                    @for (series, RGBColor(red, green, blue)) in self.colored_series() {
+                    @for (series, index) in self.colored_series() {
+                        @let RGBColor(red, green, blue) = PALETTE[index];
+                        @let marker = (series.kind == Kind::Sweep).then_some(MARKERS[index % MARKERS.len()].0);
                         @if matches!(series.kind, Kind::Reference | Kind::Rings) {
                             li.reference { (series.name) }
                         } @else {
-                            li.baseline[series.kind == Kind::Baseline].line[series.kind == Kind::Line]
+                            li.baseline[matches!(series.kind, Kind::Baseline | Kind::Level)]
+                                .line[series.kind == Kind::Line] data-marker=[marker]
                                 style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         }
                     }
                     @for band in &self.bands { li.band { (band.name) } }
+                    @if has_arrows { li data-marker="↑" { "an arrow marks a lower bound" } }
                 }
             }
         }
     }
 
-    fn colored_series(&self) -> impl Iterator<Item = (&Series, RGBColor)> {
+    /// Returns each series with the index of its color in the [`PALETTE`].
+    fn colored_series(&self) -> impl Iterator<Item = (&Series, usize)> {
         self.series.iter().enumerate().map(|(position, series)| {
             let index = series.color.unwrap_or(position % PALETTE.len());
-            (series, PALETTE[index])
+            (series, index)
         })
     }
 
@@ -292,8 +290,8 @@ impl Chart {
             .build_cartesian_2d(self.x.clone(), self.y.clone())?;
         chart
             .configure_mesh()
-            .x_desc(&self.x_label)
-            .y_desc(&self.y_label)
+            .x_desc(self.x.title(&self.x_label))
+            .y_desc(self.y.title(&self.y_label))
             .x_labels(MAX_TICKS)
             .y_labels(MAX_TICKS)
             .x_label_formatter(&tick_label)
@@ -310,7 +308,11 @@ impl Chart {
             ];
             Rectangle::new(corners, BLACK.mix(0.12).filled())
         }))?;
-        for (series, color) in self.colored_series() {
+        // Draw the dashed levels last, because a solid line at the same height would hide them.
+        let layers = self
+            .colored_series()
+            .sorted_by_key(|(series, _)| series.kind == Kind::Level);
+        for (series, color) in layers {
             self.draw_series(&mut chart, series, color)?;
         }
 
@@ -333,7 +335,9 @@ impl Chart {
     }
 
     /// Draws the lines of a series, if it has any, and then its markers.
-    fn draw_series(&self, chart: &mut Plot, series: &Series, color: RGBColor) -> DrawResult {
+    fn draw_series(&self, chart: &mut Plot, series: &Series, index: usize) -> DrawResult {
+        let color = PALETTE[index];
+        let stroke = color.stroke_width(LINE_WIDTH);
         let points: Vec<Point> = series
             .points
             .iter()
@@ -342,19 +346,18 @@ impl Chart {
         let positions = points.iter().map(|point| (point.x, point.y));
 
         match series.kind {
-            Kind::Measured | Kind::Line => {
-                let line = LineSeries::new(positions.clone(), color.stroke_width(LINE_WIDTH));
-                chart.draw_series(line)?;
+            Kind::Measured | Kind::Sweep | Kind::Line => {
+                chart.draw_series(LineSeries::new(positions.clone(), stroke))?;
             }
-            Kind::Baseline => {
+            Kind::Baseline | Kind::Level => {
                 let ends = [self.x.range.start, self.x.range.end].map(|x| (x, points[0].y));
-                let style = color.stroke_width(LINE_WIDTH);
-                chart.draw_series(DashedLineSeries::new(
-                    ends,
-                    3 * DASH_LENGTH,
-                    DASH_GAP,
-                    style,
-                ))?;
+                let widening = if series.kind == Kind::Level {
+                    2 * index as i32
+                } else {
+                    0
+                };
+                let gap = DASH_GAP + widening;
+                chart.draw_series(DashedLineSeries::new(ends, 3 * DASH_LENGTH, gap, stroke))?;
             }
             Kind::Reference => {
                 let line =
@@ -364,17 +367,43 @@ impl Chart {
             Kind::Scattered | Kind::Rings => {}
         }
 
-        let (radius, style) = match series.kind {
-            Kind::Measured | Kind::Scattered => {
-                chart.draw_series(points.iter().map(|&Point { x, y, low, high }| {
-                    ErrorBar::new_vertical(x, low, y, high, color, ERROR_BAR_WIDTH)
-                }))?;
-                (DOT_RADIUS, color.filled())
+        for point in &points {
+            let Point { x, y, .. } = *point;
+            let area = chart.plotting_area();
+            if matches!(series.kind, Kind::Measured | Kind::Sweep | Kind::Scattered) {
+                let bar =
+                    ErrorBar::new_vertical(x, point.low, y, point.high, color, ERROR_BAR_WIDTH);
+                area.draw(&bar)?;
             }
-            Kind::Line | Kind::Baseline => return Ok(()),
-            Kind::Reference | Kind::Rings => (RING_RADIUS, BLACK.into()),
-        };
-        chart.draw_series(positions.map(|position| Circle::new(position, radius, style)))?;
+
+            match series.kind {
+                Kind::Measured | Kind::Scattered => {
+                    area.draw(&Circle::new((x, y), DOT_RADIUS, color.filled()))?;
+                }
+                Kind::Reference | Kind::Rings => {
+                    area.draw(&Circle::new((x, y), RING_RADIUS, BLACK))?;
+                }
+                Kind::Sweep => {
+                    // Each time that the shapes repeat, they grow by half of their size.
+                    let halves = 2 + (index / MARKERS.len()) as i32;
+                    let (_, corners) = MARKERS[index % MARKERS.len()];
+                    let outline: Vec<_> = corners
+                        .iter()
+                        .chain(&corners[..2])
+                        .map(|(x, y)| (x * halves / 2, y * halves / 2))
+                        .collect();
+                    area.draw(&(EmptyElement::at((x, y)) + PathElement::new(outline, stroke)))?;
+                }
+                Kind::Line | Kind::Baseline | Kind::Level => {}
+            }
+
+            let arrows = [ARROW, ARROW.map(|(x, y)| (y, -x))];
+            for (arrow, is_shown) in arrows.into_iter().zip(point.is_lower_bound) {
+                if is_shown {
+                    area.draw(&(EmptyElement::at((x, y)) + PathElement::new(arrow, stroke)))?;
+                }
+            }
+        }
         Ok(())
     }
 
@@ -385,6 +414,7 @@ impl Chart {
             y: self.y.clamp(point.y),
             low: self.y.clamp(point.low),
             high: self.y.clamp(point.high),
+            ..*point
         }
     }
 }

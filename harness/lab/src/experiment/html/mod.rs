@@ -7,9 +7,10 @@
 
 mod axis;
 mod chart;
-mod dimensions;
 mod histogram;
 mod labels;
+mod metrics;
+mod rows;
 mod sampling;
 #[cfg(test)]
 mod tests;
@@ -23,17 +24,11 @@ use super::{Experiment, conclusion};
 use crate::Milestone;
 use crate::curve::Curve;
 use crate::estimate::Estimate;
-use crate::interval::Confidence;
 use crate::measure::Metric;
 use crate::result::CellResult;
 use crate::threshold::Threshold;
-use chart::{Chart, Point, Series};
-use dimensions::{Grouping, group_cells};
+use chart::{Chart, Point};
 use histogram::histogram;
-pub(super) use tradeoff::ENVIRONMENT;
-
-/// The maximum number of series in a chart. The tables still list all cells.
-const MAX_SERIES: usize = chart::PALETTE.len();
 
 /// The number of charts that open the report, which fit side by side.
 const MAIN_CHARTS: usize = 2;
@@ -51,22 +46,21 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
         reached_all.is_none_or(|fraction| fraction < 1.0)
     });
 
-    let shown = table::shown_metrics(&experiment.metrics, cells);
-    let mut charts = threshold::charts(&experiment.searches, thresholds);
-    charts.extend(metric_charts(cells, &shown));
-    charts.extend(tradeoff::charts(cells));
-    charts.extend(coverage_chart(cells));
+    let shown = experiment.shown_metrics(cells);
+    let searches = threshold::charts(&experiment.searches, thresholds);
+    let mut charts: Vec<Markup> = searches.iter().map(Chart::render).collect();
+    charts.extend(metrics::figures(cells, &shown, experiment.x.as_ref()));
     let (main_charts, other_charts) = charts.split_at(charts.len().min(MAIN_CHARTS));
 
     let comparisons = table::comparisons(table::checks(cells, thresholds));
     let markup = html! {
         section {
-            @if let Some(note) = conclusion::authors_note(experiment) { p.prose { (note) } }
+            @if let Some(note) = conclusion::authors_note(experiment) { p.prose { (with_code(&note)) } }
             (figures(main_charts))
             (render_table(&table::brief(cells, &shown)))
             (render_table(&table::thresholds(thresholds)))
-            @for note in table::notes(cells, thresholds) { p.description { (note) } }
-            @for part in experiment.description.split_terminator("\n\n") { p.prose { (part) } }
+            @for note in table::notes(cells, thresholds) { p.description { (with_code(&note)) } }
+            @for part in experiment.description.split_terminator("\n\n") { p.prose { (with_code(part)) } }
         }
         @if !other_charts.is_empty() { (folded("More charts", figures(other_charts))) }
         @if any_partial_coverage { (folded("Coverage distribution", coverage_distribution(cells))) }
@@ -99,7 +93,7 @@ pub fn render_curves(curves: &[Curve]) -> Markup {
                 @for paragraph in curve.details() { p.prose { (with_code(&paragraph)) } }
                 (render_table(&curve.table()))
                 @for note in curve.notes() { p.description { (with_code(&note)) } }
-                (figures(&threshold::program_charts(curve)))
+                div.figures { @for chart in threshold::program_charts(curve) { (chart.render()) } }
             }
         }
     })
@@ -125,8 +119,8 @@ fn folded(title: &str, content: Markup) -> Markup {
     html! { section { details { summary { h2 { (title) } } (content) } } }
 }
 
-fn figures(charts: &[Chart]) -> Markup {
-    html! { div.figures { @for chart in charts { (chart.render()) } } }
+fn figures(charts: &[Markup]) -> Markup {
+    html! { div.figures { @for chart in charts { (chart) } } }
 }
 
 fn coverage_distribution(cells: &[CellResult]) -> Markup {
@@ -180,99 +174,11 @@ fn definitions(metrics: &[Metric]) -> Markup {
     }
 }
 
-/// Charts each of `metrics` against the most varied condition, with a series per combination of
-/// the other conditions.
-fn metric_charts(cells: &[CellResult], metrics: &[Metric]) -> Vec<Chart> {
-    let Some(grouping) = group_cells(cells) else {
-        return Vec::new();
-    };
-    metrics
-        .iter()
-        .filter(|&&metric| table::measured_values(cells, metric).any(|value| value > 0.0))
-        .map(|&metric| metric_chart(metric, &grouping))
-        .collect()
-}
-
 /// Returns the point of an estimate at `x`, with its values multiplied by `scale`.
 fn scaled_point(x: f64, estimate: &Estimate, scale: f64) -> Point {
     Point {
-        x,
-        y: estimate.value * scale,
         low: estimate.interval.low * scale,
         high: estimate.interval.high * scale,
+        ..Point::new(x, estimate.value * scale)
     }
-}
-
-/// Charts the measured and expected values of one metric.
-fn metric_chart(metric: Metric, grouping: &Grouping) -> Chart {
-    let (scale, y_label) = if metric.is_fraction() {
-        (100.0, format!("{} (%)", metric.heading()))
-    } else {
-        (1.0, metric.heading())
-    };
-
-    let mut series = Vec::new();
-    let mut expected_points = Vec::new();
-    for group in grouping.groups.iter().take(MAX_SERIES) {
-        let mut points = Vec::new();
-        for &(x, cell) in &group.cells {
-            if let Some(estimate) = cell.estimate(metric, Confidence::P95) {
-                points.push(scaled_point(x, &estimate, scale));
-            }
-            if let Some(expected) = cell.expect.get(&metric) {
-                expected_points.push(Point::new(x, expected.value() * scale));
-            }
-        }
-        series.push(Series::measured(&group.label, points));
-    }
-    for (label, cell) in &grouping.baselines {
-        if let Some(estimate) = cell.estimate(metric, Confidence::P95) {
-            // Put the value in the legend, because the lines of baselines often overlap.
-            let value = table::format_brief(metric, &estimate);
-            let name = format!("{label}: {}{value}", table::bound_mark(cell, metric));
-            series.push(Series::baseline(&name, estimate.value * scale));
-        }
-    }
-    series.push(Series::rings("expected", expected_points));
-
-    Chart::new(
-        title(metric.description(), grouping.groups.len()),
-        grouping.x_name,
-        &y_label,
-        series,
-    )
-}
-
-/// Returns the title of a chart, which says so if some of its `series` do not fit.
-fn title(name: &str, series: usize) -> String {
-    if series > MAX_SERIES {
-        format!("{name} (the first {MAX_SERIES} of {series} series)")
-    } else {
-        name.to_owned()
-    }
-}
-
-/// Charts the coverage of a rumor over time, with a series per cell.
-fn coverage_chart(cells: &[CellResult]) -> Option<Chart> {
-    if cells.is_empty() {
-        return None;
-    }
-    Some(Chart::new(
-        title("Coverage over time", cells.len()),
-        "rounds",
-        "coverage, in trials that reached it",
-        cells.iter().take(MAX_SERIES).map(coverage_series).collect(),
-    ))
-}
-
-fn coverage_series(cell: &CellResult) -> Series {
-    // At time zero, only the origin has the rumor.
-    let mut points = vec![Point::new(0.0, 1.0 / f64::from(cell.scale.nodes))];
-    for milestone in Milestone::ALL {
-        if let Some(rounds) = cell.estimate(Metric::Rounds(milestone), Confidence::P95) {
-            let coverage = f64::from(milestone.percent()) / 100.0;
-            points.push(Point::new(rounds.value, coverage));
-        }
-    }
-    Series::measured(&cell.format_labels(), points)
 }

@@ -6,7 +6,7 @@ use itertools::Itertools as _;
 use swelkie_protocol::units::exact_fraction;
 
 use super::axis::Axis;
-use super::chart::{Chart, GRAY, Label, Point, Series};
+use super::chart::{Chart, GRAY, Kind, Label, Point, Series};
 use super::scaled_point;
 use crate::curve::{CostCurves, Curve, Performance, SAMPLING};
 use crate::threshold::FLOODING;
@@ -82,15 +82,24 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
 
     let target = curve.target();
     let series = vec![
-        Series::line(
+        Series::new(
+            Kind::Line,
             &format!("{SAMPLING}, from low to high probability"),
             other_line,
         )
         .with_color(SAMPLING_COLOR),
-        Series::rings(&format!("{SAMPLING} with a fixed fanout"), rings),
-        Series::scattered("your node; a bar shows the margin of error", dots)
-            .with_color(PROGRAM_COLOR),
-        Series::scattered(FLOODING, Vec::from_iter(flooding)).with_color(FLOODING_COLOR),
+        Series::new(
+            Kind::Rings,
+            &format!("{SAMPLING} with a fixed fanout"),
+            rings,
+        ),
+        Series::new(
+            Kind::Scattered,
+            "your node; a bar shows the margin of error",
+            dots,
+        )
+        .with_color(PROGRAM_COLOR),
+        Series::new(Kind::Scattered, FLOODING, Vec::from_iter(flooding)).with_color(FLOODING_COLOR),
         Series::baseline(
             &format!("target {}", exact_fraction(target)),
             target * 100.0,

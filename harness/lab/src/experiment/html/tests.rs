@@ -5,7 +5,10 @@ use swelkie_nodes::Registry;
 use crate::runner::{self, Control};
 use roxmltree::Document;
 
+use super::chart::{Kind, Series};
 use super::*;
+use crate::interval::Confidence;
+use itertools::Itertools as _;
 use proptest::prelude::*;
 
 /// Sampling with fanouts 1 to 3, and flooding, each at two cluster sizes and two loss rates.
@@ -68,11 +71,6 @@ fn report_contains_charts_and_tables() {
             "fraction of trials that reached all nodes",
             "fraction of nodes reached",
             "messages per node and broadcast",
-            "Reliability against cost, nodes 8, loss 0",
-            "Reliability against cost, nodes 8, loss 0.1",
-            "Reliability against cost, nodes 16, loss 0",
-            "Reliability against cost, nodes 16, loss 0.1",
-            "Coverage over time (the first 12 of 16 series)"
         ]
     );
     assert!(texts("text").contains(&"fanout"));
@@ -91,7 +89,6 @@ fn report_contains_charts_and_tables() {
         );
         assert!(cells.contains(&text.as_str()), "{text} is not in the table");
     }
-    assert!(texts("li").contains(&"expected"));
     // The browser does not fetch a namespace.
     let html = html.replace(r#"xmlns="http://www.w3.org/2000/svg""#, "");
     for external in [
@@ -101,26 +98,221 @@ fn report_contains_charts_and_tables() {
     }
 }
 
+/// Runs two trials of each cell of an experiment, and returns the report.
+fn report(text: &str) -> String {
+    let (experiment, results) = run_experiment(&format!("trials = 2\n{text}"));
+    render_main(&experiment, &results)
+}
+
+/// Returns the texts of the elements called `tag` in the first figure of a report.
+fn first_figure(html: &str, tag: &str) -> Vec<String> {
+    let document = body(html);
+    let figure = document
+        .descendants()
+        .find(|node| node.has_tag_name("figure"))
+        .unwrap();
+    let elements = figure.descendants().filter(|node| node.has_tag_name(tag));
+    elements
+        .filter_map(|node| Some(node.text()?.trim().to_owned()))
+        .collect()
+}
+
 #[test]
-fn comparison_shows_baselines_and_the_pareto_front() {
-    // A fanout of 1 is cheap and unreliable. Acknowledgments only add to the cost of flooding.
-    let (experiment, results) = run_experiment(
-        r#"
-        title = "Comparison"
-        trials = 16
-        [defaults]
-        nodes = 16
-        strategy = ["sample:fanout=1", "sample:fanout=15", "flood", "flood-retry"]
-        "#,
+fn legend_names_the_settings_in_which_series_differ() {
+    for (text, x_label, legend) in [
+        (
+            "cells = [{ strategy = 'sample:fanout={f}', vary.f = [3, 4] }, \
+             { strategy = 'flood', topology = 'star' }]",
+            "fanout",
+            [
+                "topology total, strategy sample:fanout=…",
+                "topology star, strategy flood: 100%",
+            ],
+        ),
+        (
+            "[defaults]\nstrategy = 'views:redraw={r}'\nvary.r = ['1s', '5s', 'never']\n\
+             nodes = 3\nidle = '1s'\nstart = '100ms'",
+            "redraw (ms)",
+            ["redraw …", "redraw never: 100%"],
+        ),
+        (
+            "defaults = { strategy = 'flood', latency = ['1ms', '1s', '5ms exponential'] }",
+            "latency (ms)",
+            ["latency …", "latency … exponential"],
+        ),
+        (
+            "[defaults]\nstrategy = ['sample:share={p}', 'sample:probability={p}']\n\
+             vary.p = [0.1, '20%']",
+            "share or probability (%)",
+            ["share …", "probability …"],
+        ),
+        (
+            "defaults = { strategy = 'flood', nodes = [3, 4] }\n\
+             cells = [{}, { uplink = '1MB/s' }]",
+            "nodes, log scale",
+            ["uplink not set", "uplink 1MB/s"],
+        ),
+        (
+            "x = 'loss'\n\
+             cells = [{ label = 'mine', strategy = 'flood', nodes = [3, 4], loss = '1%' }]",
+            "loss (%)",
+            ["mine, nodes 3", "mine, nodes 4"],
+        ),
+        (
+            "x = 'messages-per-broadcast'\n\
+             defaults = { label = 'mine', strategy = 'flood', until = 'reached-all' }",
+            "messages per broadcast",
+            ["mine", "an arrow marks a lower bound"],
+        ),
+    ] {
+        let html = report(text);
+        assert_eq!(first_figure(&html, "li"), legend);
+        assert!(
+            first_figure(&html, "text").contains(&x_label.to_owned()),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn rows_that_sweep_no_number_are_bars() {
+    let html = report("defaults.strategy = ['sample:fanout=1', 'sample:share=100%']");
+    assert_eq!(first_figure(&html, "span"), ["fanout 1", "share 100%"]);
+    assert_eq!(first_figure(&html, "strong"), ["0%", "100%"]);
+}
+
+#[test]
+fn series_keeps_its_color_if_another_has_no_data() {
+    // No value gets around the ring, so the ring is missing from the chart of the time.
+    let html = report(
+        "[defaults]\nstrategy = 'hop-limit:hops={h}'\nvary.h = [2, 3]\ntopology = ['ring', 'star']",
     );
-    let html = render_main(&experiment, &results);
-    let first_chart = html.split("</figure>").next().unwrap();
-    assert_eq!(first_chart.matches(r#"class="baseline""#).count(), 2);
-    assert!(first_chart.contains(">strategy flood: 1"));
-    assert!(
-        html.contains("from the left: sample:fanout=1; flood<"),
-        "{html}"
+    let document = body(&html);
+    let entries = document
+        .descendants()
+        .filter(|node| node.text() == Some("topology star"));
+    let colors: Vec<&str> = entries.filter_map(|node| node.attribute("style")).collect();
+    assert_eq!(colors, [colors[0]; 3]);
+}
+
+#[test]
+fn residue_of_zero_has_a_tick_on_its_logarithmic_axis() {
+    let html = report("metrics = ['residue']\ndefaults = { strategy = 'flood', nodes = [3, 4] }");
+    let texts = first_figure(&html, "text");
+    assert!(texts.contains(&"nodes missed (%), log scale".to_owned()));
+    assert!(texts.contains(&"0".to_owned()));
+}
+
+#[test]
+fn table_leaves_out_settings_of_labels_and_of_skipped_blocks() {
+    let (mut experiment, results) = run_experiment(
+        "trials = 1\ndefaults = { strategy = 'flood', nodes = [3, 4] }\n\
+         cells = [{ label = 'a' }, { label = 'b', topology = 'line', full = true }]",
     );
+    assert_eq!(table::brief(&results, &[]).headers, ["series", "nodes"]);
+    assert_eq!(
+        table::detailed(&results, &[]).headers,
+        ["series", "nodes", "topology"]
+    );
+
+    experiment.prepare(false);
+    assert_eq!(
+        experiment.cells[0].labels,
+        [("nodes".to_owned(), "3".to_owned())]
+    );
+}
+
+#[test]
+fn chart_keys_that_cannot_apply_are_errors() {
+    let search = "[[threshold]]\nparameter = 'fanout'\ntarget = 0.9\n\
+        conditions.strategy = 'sample:fanout={fanout}'";
+    for (text, message) in [
+        (
+            "x = 'topology'\ndefaults.strategy = 'flood'".to_owned(),
+            "invalid value `topology`",
+        ),
+        (format!("x = 'nodes'\n{search}"), "`x` does not apply"),
+        (
+            format!("{search}\nconditions.label = 'a'"),
+            "`label` does not apply",
+        ),
+    ] {
+        let error = Experiment::parse("test", &text, &Registry::new()).unwrap_err();
+        assert!(error.message().starts_with(message), "{error}");
+    }
+}
+
+/// Generates a `[[cells]]` block, each of whose conditions is missing, fixed or varied.
+fn block() -> impl Strategy<Value = String> {
+    let choices = [
+        vec![
+            "strategy = 'flood'",
+            "strategy = ['sample:fanout=2', 'sample:fanout=1', 'sample:share=50%']",
+            "strategy = ['sample:probability=0.3', 'sample:probability=60%']",
+            "strategy = ['hop-limit:hops=1,fanout=1', 'hop-limit:hops=2,fanout=2']",
+        ],
+        vec!["nodes = 4", "nodes = [5, 4]"],
+        vec!["", "", "loss = '10%'", "loss = [0, '50%']"],
+        vec!["", "", "latency = ['1s', '2ms', '3ms uniform']"],
+        vec!["", "topology = 'ring'"],
+        vec!["", "label = 'same'"],
+    ];
+    choices
+        .map(prop::sample::select)
+        .prop_map(|lines| format!("[[cells]]\n{}\n", lines.join("\n")))
+}
+
+/// Asserts that the chart of `metric` shows the rows of `results`, as their CSV file has them.
+fn assert_chart_matches_table(results: &[CellResult], swept: &str, metric: Metric) {
+    let (column, x_scale) = match swept {
+        "latency" => ("latency-ms", 1.0),
+        "loss" | "share" | "probability" => (swept, 100.0),
+        _ => (swept, 1.0),
+    };
+    let y_scale = if metric.is_fraction() { 100.0 } else { 1.0 };
+
+    let groups = rows::group(results, Some(swept));
+    let chart = metrics::lines(&groups, metric, None).unwrap();
+    assert_eq!(
+        groups.iter().flat_map(|group| &group.rows).count(),
+        results.len()
+    );
+    assert_eq!(chart.series.len(), groups.len().min(chart::PALETTE.len()));
+    assert!(chart.series.iter().map(|series| &series.name).all_unique());
+
+    for (series, group) in chart.series.iter().zip(&groups) {
+        let mut other_conditions = Vec::new();
+        for (point, (number, row)) in series.points.iter().zip_eq(&group.rows) {
+            let estimate = row.estimate(metric, Confidence::P95).unwrap();
+            assert_eq!(point.y, estimate.value * y_scale);
+            assert!(point.high <= chart.y.range.end);
+            if number.is_some() {
+                let x: f64 = row.condition(column).unwrap().parse().unwrap();
+                assert!((point.x - x * x_scale).abs() < 1e-9);
+                assert!(chart.x.range.contains(&point.x));
+            }
+
+            // The length of a round follows the latency.
+            let mut conditions = row.conditions.clone();
+            conditions.retain(|(name, _)| name != column && name != "round-ms");
+            other_conditions.push(conditions);
+        }
+        assert!(other_conditions.iter().all_equal(), "{}", series.name);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn points_are_cells_and_lines_vary_one_setting(blocks in prop::collection::vec(block(), 1..4)) {
+        let (_, results) = run_experiment(&format!("trials = 2\n{}", blocks.concat()));
+        let numbers = results.iter().flat_map(|result| &result.numbers);
+        for swept in numbers.map(|number| &number.name).unique() {
+            assert_chart_matches_table(&results, swept, Metric::Coverage);
+            assert_chart_matches_table(&results, swept, Metric::MessagesPerNode);
+        }
+    }
 }
 
 #[test]
@@ -134,6 +326,7 @@ fn user_text_is_escaped() {
             format!("{INJECTION}{}", result.scale.nodes),
         );
         result.labels.push(label);
+        result.series = Some(INJECTION.to_owned());
     }
     for text in [
         &mut experiment.title,
@@ -158,7 +351,7 @@ proptest! {
                 let (x, y) = if transposed { (b, a) } else { (a, b) };
                 Point { high, ..Point::new(x, y) }
             };
-            let series = vec![Series::measured("", points.iter().map(point).collect())];
+            let series = vec![Series::new(Kind::Measured, "", points.iter().map(point).collect())];
             let chart = Chart::new(String::new(), "x", "y", series).render().into_string();
             let document = Document::parse(&chart).expect("the chart is valid XML");
             let markers = document.descendants().filter(|node| node.has_tag_name("circle"));

@@ -6,7 +6,7 @@ use std::ops::{Range, RangeInclusive};
 use itertools::Itertools as _;
 use swelkie_protocol::units::exact_fraction;
 
-use super::chart::{Band, Chart, Point, Series};
+use super::chart::{Band, Chart, Kind, Point, Series};
 use super::scaled_point;
 use crate::curve::Curve;
 use crate::estimate::Estimate;
@@ -93,7 +93,7 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     let x_min = points.first().map_or(0.0, |point| point.x);
     let y_min = points.iter().map(|point| point.y).fold(100.0, f64::min);
 
-    let mut series = vec![Series::measured("", points)];
+    let mut series = vec![Series::new(Kind::Measured, "", points)];
     let mut bands = Vec::new();
     for threshold in targets {
         if let Some(undecided) = threshold.undecided() {
@@ -124,7 +124,11 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
             Some(value) => {
                 let x = value * scale;
                 let corners = [(x_min, target), (x, target), (x, y_min.min(target))];
-                Series::reference(&name, corners.map(|(x, y)| Point::new(x, y)).to_vec())
+                Series::new(
+                    Kind::Reference,
+                    &name,
+                    corners.map(|(x, y)| Point::new(x, y)).to_vec(),
+                )
             }
             None => Series::baseline(&name, target),
         });
@@ -156,10 +160,13 @@ pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
     near.retain(|point| 1.0 - point.y / 100.0 <= CLOSE_UP_FACTOR * (1.0 - target));
 
     let has_close_up = (2..all.len()).contains(&near.len());
-    let mut views = vec![(curve.setting(), Series::measured("", all))];
+    let mut views = vec![(curve.setting(), Series::new(Kind::Measured, "", all))];
     if has_close_up {
         // Draw the points without a line, which would pass over the settings that are left out.
-        views.push(("Near the target".to_owned(), Series::scattered("", near)));
+        views.push((
+            "Near the target".to_owned(),
+            Series::new(Kind::Scattered, "", near),
+        ));
     }
 
     let bands: Vec<Band> = curve
@@ -209,10 +216,11 @@ fn size_chart(thresholds: &[&Threshold]) -> Chart {
         // A search yields a range, which is drawn as an error bar around its midpoint.
         if let [Some(low), Some(high)] = threshold.values().map(|bound| Some(bound? * scale)) {
             let y = f64::midpoint(low, high);
-            measured
-                .entry(name.clone())
-                .or_default()
-                .push(Point { x, y, low, high });
+            measured.entry(name.clone()).or_default().push(Point {
+                low,
+                high,
+                ..Point::new(x, y)
+            });
         }
         if let Some(value) = threshold.theory {
             theory
@@ -224,11 +232,11 @@ fn size_chart(thresholds: &[&Threshold]) -> Chart {
 
     let series = measured
         .into_iter()
-        .map(|(name, points)| Series::measured(&name, points))
+        .map(|(name, points)| Series::new(Kind::Measured, &name, points))
         .chain(
             theory
                 .into_values()
-                .map(|points| Series::reference("theory", points)),
+                .map(|points| Series::new(Kind::Reference, "theory", points)),
         )
         .collect();
     let adjective = adjective(thresholds.iter().copied());

@@ -1,152 +1,9 @@
 //! Charts of a benefit, such as the probability of reaching all nodes, against its cost in messages.
 
-use std::collections::BTreeMap;
-
 use itertools::Itertools as _;
 use maud::Markup;
 
-use super::chart::{Chart, GRAY, Label, Point, Series};
-use super::dimensions::differing_conditions;
-use crate::Milestone;
-use crate::cell::STRATEGY;
-use crate::interval::Confidence;
-use crate::measure::Metric;
-use crate::result::CellResult;
-
-const COST: Metric = Metric::MessagesPerNode;
-const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
-
-/// The conditions that make up the *environment* of a strategy. Cells are compared in one chart
-/// only if they agree in all of these conditions.
-pub(crate) const ENVIRONMENT: [&str; 12] = [
-    "nodes",
-    "latency-ms",
-    "latency-shape",
-    "loss",
-    "immune",
-    "immune-hubs",
-    "uplink",
-    "payload",
-    "faults",
-    "origin",
-    "broadcasts",
-    "every-ms",
-];
-
-/// Returns one chart for each environment in which several strategies or parameters were measured.
-pub(super) fn charts(cells: &[CellResult]) -> Vec<Chart> {
-    // Any other condition, such as the topology, may have been chosen to suit a strategy. Count it
-    // as part of the environment only if one strategy, with the same parameters, was measured with
-    // several values of the condition.
-    let mut names = ENVIRONMENT.to_vec();
-    for name in differing_conditions(cells).into_keys() {
-        let mut first_values = BTreeMap::new();
-        let is_varied = cells.iter().any(|cell| {
-            let value = cell.condition(name);
-            *first_values.entry(&cell.strategy).or_insert(value) != value
-        });
-        if is_varied && !names.contains(&name) {
-            names.push(name);
-        }
-    }
-    names.retain(|name| {
-        cells
-            .iter()
-            .any(|cell| cell.condition(name) != cells[0].condition(name))
-    });
-
-    let mut environments: Vec<Vec<&CellResult>> = Vec::new();
-    for cell in cells {
-        let same = environments.iter_mut().find(|rivals| {
-            names
-                .iter()
-                .all(|name| rivals[0].condition(name) == cell.condition(name))
-        });
-        match same {
-            Some(rivals) => rivals.push(cell),
-            None => environments.push(vec![cell]),
-        }
-    }
-
-    environments
-        .iter()
-        .filter(|rivals| rivals.len() > 1)
-        .map(|rivals| chart(rivals, &names))
-        .collect()
-}
-
-/// Charts the cells of one environment. `names` are the conditions that distinguish this
-/// environment from the others.
-fn chart(cells: &[&CellResult], names: &[&str]) -> Chart {
-    let mut measured: Vec<(&CellResult, Point)> = cells
-        .iter()
-        .filter_map(|&cell| Some((cell, point(cell)?)))
-        .collect();
-    measured.sort_by(|(_, left), (_, right)| left.x.total_cmp(&right.x));
-
-    let mut by_strategy: BTreeMap<String, Vec<Point>> = BTreeMap::new();
-    let mut front = Vec::new();
-    let mut front_names = Vec::new();
-    for (cell, point) in &measured {
-        // The title names the conditions, so the legend must say where one had no effect.
-        let mut strategy = cell.condition(STRATEGY).unwrap_or_default().to_owned();
-        for condition in &cell.ineffective {
-            strategy += &format!(", {} {}", condition.name, condition.mark());
-        }
-        // If trials were cut off, the cost is only a lower bound, so leave the cell out of the
-        // Pareto front.
-        let has_total = !cell.is_lower_bound(COST);
-        if !has_total {
-            strategy += ", cost until cut off";
-        }
-        by_strategy.entry(strategy).or_default().push(*point);
-
-        let is_beaten = measured
-            .iter()
-            .any(|(rival, other)| !rival.is_lower_bound(COST) && dominates(other, point));
-        if has_total && !is_beaten {
-            front.push(*point);
-            front_names.push(cell.strategy.as_str());
-        }
-    }
-
-    let mut series: Vec<Series> = by_strategy
-        .into_iter()
-        .map(|(name, points)| Series::scattered(&name, points))
-        .collect();
-    let legend = format!("Pareto front, from the left: {}", front_names.join("; "));
-    series.push(Series::reference(&legend, front));
-
-    let mut title = vec!["Reliability against cost".to_owned()];
-    for name in names {
-        title.extend(
-            cells[0]
-                .condition(name)
-                .map(|value| format!("{name} {value}")),
-        );
-    }
-    Chart::new(
-        title.join(", "),
-        COST.description(),
-        RELIABILITY.description(),
-        series,
-    )
-}
-
-fn point(cell: &CellResult) -> Option<Point> {
-    let reliability = cell.estimate(RELIABILITY, Confidence::P95)?;
-    Some(Point {
-        x: cell.estimate(COST, Confidence::P95)?.value,
-        y: reliability.value,
-        low: reliability.interval.low,
-        high: reliability.interval.high,
-    })
-}
-
-/// Returns `true` if `better` is cheaper or more reliable than `worse`, and no worse in the other.
-fn dominates(better: &Point, worse: &Point) -> bool {
-    (better.x <= worse.x && better.y > worse.y) || (better.x < worse.x && better.y >= worse.y)
-}
+use super::chart::{Chart, GRAY, Kind, Label, Point, Series};
 
 /// A named point of a [`Tradeoff`].
 #[derive(Clone, Debug)]
@@ -203,10 +60,9 @@ pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Markup> {
 impl Contender {
     fn point(&self) -> Point {
         Point {
-            x: self.cost,
-            y: self.value,
             low: self.low,
             high: self.high,
+            ..Point::new(self.cost, self.value)
         }
     }
 }
@@ -227,15 +83,19 @@ impl Tradeoff {
             let point = contender.point();
             match color(contender) {
                 Some(color) => {
-                    series.push(Series::scattered(&contender.name, vec![point]).with_color(color));
+                    series.push(
+                        Series::new(Kind::Scattered, &contender.name, vec![point])
+                            .with_color(color),
+                    );
                 }
                 None => others.push(point),
             }
         }
-        series.push(Series::scattered("others", others).with_color(GRAY));
+        series.push(Series::new(Kind::Scattered, "others", others).with_color(GRAY));
 
         let front = self.front().map(Contender::point).collect();
-        series.push(Series::rings(
+        series.push(Series::new(
+            Kind::Rings,
             "not beaten by a contender that is as reliable",
             front,
         ));

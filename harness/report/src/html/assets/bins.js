@@ -37,6 +37,18 @@ export function niceTicks(from, to, maxTicks) {
 }
 
 /**
+ * Returns the ticks of a logarithmic axis from `10 ** first` to `10 ** last`, as
+ * `{ ticks, labeled }`. The ticks at 2 and 5 are labeled if `height` pixels leave room for that.
+ */
+export function logTicks(first, last, height) {
+  const labelHeight = 12;
+  const decades = Array.from({ length: last - first + 1 }, (_, i) => 10 ** (first + i));
+  const ticks = decades.flatMap((power) => [power, 2 * power, 5 * power]).slice(0, -2);
+  const smallestGap = (height / (last - first)) * Math.log10(2);
+  return { ticks, labeled: smallestGap >= labelHeight ? ticks : decades };
+}
+
+/**
  * Returns about `targetCount` bins of a round width that cover `from..to` (in nanoseconds), as
  * `{ start, width, count, centers }`.
  */

@@ -1,6 +1,6 @@
 // Line and scatter charts on the shared time axis.
 
-import { binIndex, makeBins, lowerBound, niceTicks, upperBound } from "./bins.js";
+import { binIndex, logTicks, makeBins, lowerBound, niceTicks, upperBound } from "./bins.js";
 import { color, DASHES, legend, seriesColor, strokeCross, strokeLine, drawText } from "./canvas.js";
 import { build, lazyTable } from "./dom.js";
 import { faultsAt } from "./faults.js";
@@ -37,7 +37,7 @@ export function buildFigure(title, unit, ...children) {
  */
 export function chart(run, container, options) {
   const { title, unit, series, points, format } = options;
-  const { figure, note } = buildFigure(title, unit, legend(series.map((style) => [style.label, (context) => drawSample(context, style)])));
+  const { figure, note } = buildFigure(title, options.log ? `${unit} (log scale)` : unit, legend(series.map((style) => [style.label, (context) => drawSample(context, style)])));
   const level = flatLevel(run, options);
   container.append(level === null ? figure : build("details", { class: "flat" }, build("summary", {}, `${title}: flat at ${format(level)}`), figure));
   let data = { x: [], columns: [] };
@@ -55,7 +55,7 @@ export function chart(run, container, options) {
       dataTable.refresh();
     },
     margin(context, { left, scale }) {
-      for (const value of scale.ticks) drawText(context, tickLabel(value, format), left - 6, scale.y(value), { color: "--muted", align: "right" });
+      for (const value of scale.labeled ?? scale.ticks) drawText(context, tickLabel(value, format), left - 6, scale.y(value), { color: "--muted", align: "right" });
     },
     hitTest(x, y, frame) {
       const point = nearestPoint(drawn, x, y);
@@ -127,7 +127,10 @@ function valuesAt({ x, columns }, series, format, time) {
   return columns.flatMap((values, k) => (Number.isNaN(values[i]) ? [] : [`${series[k].label}: ${format(values[i])}`]));
 }
 
-/** Returns `{ y, ticks }`, where `y` maps a value to pixels. Infinity maps to the top edge. */
+/**
+ * Returns `{ y, ticks }`, where `y` maps a value to pixels. Infinity maps to the top edge. A
+ * logarithmic scale also has `labeled`, which lists the ticks that get a label.
+ */
 function valueScale({ top, bottom }, columns, { log }) {
   let [low, high] = [Infinity, 0];
   for (const values of columns) {
@@ -142,12 +145,12 @@ function valueScale({ top, bottom }, columns, { log }) {
     return { ticks: niceTicks(0, max, 4).ticks, y: (value) => baseline - (Math.min(value, max) / max) * (baseline - top) };
   }
   const [first, last] = high > 0 ? [Math.floor(Math.log10(low)), Math.ceil(Math.log10(high * 1.2))] : [0, 0];
-  const decades = Array.from({ length: high > 0 ? last - first + 1 : 0 }, (_, i) => 10 ** (first + i));
   // Reserve space below the axis for zero, which is common in simulations, and above it for
   // Infinity.
   const [floor, ceiling] = [baseline - 16, top + 14];
   const y = (value) => floor - ((Math.log10(value) - first) / Math.max(1, last - first)) * (floor - ceiling);
-  return { ticks: [0, ...decades], y: (value) => (value > 0 ? Math.max(top + 6, y(value)) : baseline - 3) };
+  const { ticks, labeled } = high > 0 ? logTicks(first, last, floor - ceiling) : { ticks: [], labeled: [] };
+  return { ticks: [0, ...ticks], labeled: [0, ...labeled], y: (value) => (value > 0 ? Math.max(top + 6, y(value)) : baseline - 3) };
 }
 
 function drawValueGrid(context, { left, right, scale }) {

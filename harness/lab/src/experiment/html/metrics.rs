@@ -1,0 +1,154 @@
+//! Draws each metric of an experiment's table: as lines if the rows sweep a number, or else as bars.
+
+use itertools::Itertools as _;
+use maud::{Markup, html};
+
+use super::axis::Axis;
+use super::chart::{Chart, Kind, PALETTE, Point, Series};
+use super::rows::{self, Group};
+use super::scaled_point;
+use crate::experiment::table::{self, format_brief, format_cell};
+use crate::interval::Confidence;
+use crate::measure::Metric;
+use crate::result::CellResult;
+use crate::sweep::{Unit, XAxis};
+
+/// Renders a figure for each of the `metrics` that was measured, apart from one on the x axis.
+pub(super) fn figures(cells: &[CellResult], metrics: &[Metric], x: Option<&XAxis>) -> Vec<Markup> {
+    let (swept, x_metric) = match x {
+        Some(XAxis::Setting(name)) => (Some(name.as_str()), None),
+        Some(XAxis::Metric(metric)) => (rows::swept_name(cells), Some(*metric)),
+        None => (rows::swept_name(cells), None),
+    };
+    let groups = rows::group(cells, swept);
+
+    metrics
+        .iter()
+        .filter(|&&metric| Some(metric) != x_metric)
+        .filter(|&&metric| table::measured_values(cells, metric).next().is_some())
+        .map(|&metric| match lines(&groups, metric, x_metric) {
+            Some(chart) => chart.render(),
+            None => bars(&groups, metric),
+        })
+        .collect()
+}
+
+/// Returns a cell of the table as a point without an x. A share becomes a percentage.
+fn measured(cell: &CellResult, metric: Metric) -> Option<Point> {
+    let scale = if metric.is_fraction() { 100.0 } else { 1.0 };
+    Some(scaled_point(
+        f64::NAN,
+        &cell.estimate(metric, Confidence::P95)?,
+        scale,
+    ))
+}
+
+/// Returns the axis of `metric`, which covers all error bars, and the label of that axis.
+fn metric_axis(groups: &[Group], metric: Metric) -> (Axis, String) {
+    let values = groups
+        .iter()
+        .flat_map(|group| &group.rows)
+        .filter_map(|(_, cell)| measured(cell, metric))
+        .flat_map(|point| [point.low, point.y, point.high]);
+    let heading = metric.heading();
+    match metric {
+        Metric::Residue => (Axis::logarithmic(values), heading + " (%)"),
+        _ if metric.is_fraction() => (Axis::linear(0.0..100.0), heading + " (%)"),
+        _ => (Axis::from_zero(values), heading),
+    }
+}
+
+/// Returns the axis of the swept number and its label, or `None` if no row has that number.
+fn swept_axis(groups: &[Group]) -> Option<(Axis, String)> {
+    let numbers = groups
+        .iter()
+        .flat_map(|group| &group.rows)
+        .filter_map(|(number, _)| *number);
+    let values = numbers.clone().map(|number| number.value());
+    let name = numbers
+        .clone()
+        .map(|number| &number.name)
+        .unique()
+        .join(" or ");
+    let unit = match numbers.clone().next()?.unit {
+        Unit::Nodes => return Some((Axis::logarithmic(values), name)),
+        Unit::Count => "",
+        Unit::Percent => " (%)",
+        Unit::Milliseconds => " (ms)",
+        Unit::Bytes => " (bytes)",
+        Unit::MegabytesPerSecond => " (MB/s)",
+    };
+    Some((Axis::from_zero(values), name + unit))
+}
+
+/// Charts `metric` against `x_metric`, or else against the swept number if there is one.
+pub(super) fn lines(groups: &[Group], metric: Metric, x_metric: Option<Metric>) -> Option<Chart> {
+    let (y_axis, y_label) = metric_axis(groups, metric);
+    let (x_axis, x_label) = match x_metric {
+        Some(x_metric) => metric_axis(groups, x_metric),
+        None => swept_axis(groups)?,
+    };
+
+    let mut series = Vec::new();
+    for (color, group) in groups.iter().enumerate().take(PALETTE.len()) {
+        let name = group.name(groups);
+        let mut points = Vec::new();
+        for &(number, cell) in &group.rows {
+            let Some(mut point) = measured(cell, metric) else {
+                continue;
+            };
+            point.is_lower_bound = [
+                x_metric.is_some_and(|x_metric| cell.is_lower_bound(x_metric)),
+                cell.is_lower_bound(metric),
+            ];
+            if let Some(x_metric) = x_metric {
+                points.extend(measured(cell, x_metric).map(|x| Point { x: x.y, ..point }));
+            } else if let Some(number) = number {
+                points.push(Point {
+                    x: number.value(),
+                    ..point
+                });
+            } else {
+                let name = format!("{name}: {}", format_cell(cell, metric, format_brief));
+                series.push(Series::new(Kind::Level, &name, vec![point]).with_color(color));
+            }
+        }
+        series.push(Series::new(Kind::Sweep, &name, points).with_color(color));
+    }
+
+    let mut title = metric.description().to_owned();
+    if groups.len() > PALETTE.len() {
+        title += &format!(" (the first {} of {} series)", PALETTE.len(), groups.len());
+    }
+    Some(Chart::new(title, &x_label, &y_label, series).with_axes(x_axis, y_axis))
+}
+
+/// Renders one bar for each row. The bars are HTML, so that long names can wrap.
+fn bars(groups: &[Group], metric: Metric) -> Markup {
+    // The length of a bar means nothing on a logarithmic axis, so even the residue is linear here.
+    let end = if metric.is_fraction() {
+        100.0
+    } else {
+        metric_axis(groups, metric).0.range.end
+    };
+    html! {
+        figure {
+            figcaption { (metric.description()) }
+            div.bars {
+                @for group in groups {
+                    @let (_, cell) = group.rows[0];
+                    @let name = group.name(groups);
+                    span { @if name.is_empty() { (cell.format_labels()) } @else { (name) } }
+                    div.share[metric.is_fraction()] {
+                        @if let Some(Point { y, low, high, .. }) = measured(cell, metric) {
+                            @let [y, low, high] = [y, low, high].map(|value| (100.0 * value / end).clamp(0.0, 100.0));
+                            div.amount.at-least[cell.is_lower_bound(metric)] style=(format!("width:{y:.1}%")) {}
+                            div.margin style=(format!("left:{low:.1}%;width:{:.1}%", high - low)) {}
+                        }
+                    }
+                    strong { (format_cell(cell, metric, format_brief)) }
+                }
+            }
+        }
+    }
+}

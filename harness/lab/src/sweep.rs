@@ -1,0 +1,129 @@
+//! The numbers that an experiment can *sweep*, which means that it tries several values for them.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use swelkie_nodes::registry::{Kind, ParsedSpec, assignments};
+
+use crate::cell::Cell;
+use crate::experiment::parameter_label;
+use crate::measure::Metric;
+
+/// The quantity that an experiment's key `x` puts on the x axis of its charts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum XAxis {
+    /// The name of a condition, a strategy parameter or a variable.
+    Setting(String),
+    /// A measured quantity.
+    Metric(Metric),
+}
+
+/// A condition or strategy parameter that an experiment sets to a number.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Number {
+    /// The name of the setting, as in the header of a table.
+    pub(crate) name: String,
+    /// The name in the strategy's spec, if the setting is a parameter.
+    pub(crate) parameter: Option<String>,
+    /// The variable of `vary` from which the number comes.
+    pub(crate) variable: Option<String>,
+    /// The value in millionths of the unit. Unlike a float, an integer is read back exactly.
+    pub(crate) millionths: u64,
+    pub(crate) unit: Unit,
+}
+
+/// The unit of a setting, which decides the scale of its axis.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Unit {
+    Count,
+    Nodes,
+    Percent,
+    Milliseconds,
+    Bytes,
+    MegabytesPerSecond,
+}
+
+impl Number {
+    fn new(name: &str, (value, unit): (f64, Unit)) -> Number {
+        Number {
+            name: name.to_owned(),
+            parameter: None,
+            variable: None,
+            millionths: (value * 1e6).round() as u64,
+            unit,
+        }
+    }
+
+    pub(crate) fn value(&self) -> f64 {
+        self.millionths as f64 / 1e6
+    }
+
+    /// Returns the names by which the key `x` can refer to this number.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        [self.name.as_str()]
+            .into_iter()
+            .chain(self.variable.as_deref())
+    }
+}
+
+fn milliseconds(duration: Duration) -> (f64, Unit) {
+    (duration.as_secs_f64() * 1e3, Unit::Milliseconds)
+}
+
+fn percent(fraction: f64) -> (f64, Unit) {
+    (fraction * 100.0, Unit::Percent)
+}
+
+/// Returns the cluster size of a valid `cell`, and the other numbers that its experiment sets.
+/// `template` is the strategy as written, with its variables in braces.
+pub(crate) fn numbers(cell: &Cell, template: &str) -> Vec<Number> {
+    let mut numbers = vec![Number::new("nodes", (cell.nodes.into(), Unit::Nodes))];
+    for (name, _) in &cell.written {
+        let quantity = match name.as_str() {
+            "latency" => milliseconds(cell.latency.mean),
+            "loss" => percent(cell.loss),
+            "immune" => percent(cell.immune),
+            "immune-hubs" => percent(cell.immune_hubs),
+            "uplink" => (cell.uplink.unwrap_or(0.0) / 1e6, Unit::MegabytesPerSecond),
+            "payload" => (cell.payload.into(), Unit::Bytes),
+            "broadcasts" => (cell.broadcasts.into(), Unit::Count),
+            "every" => milliseconds(cell.every),
+            "start" => milliseconds(cell.start),
+            "idle" => milliseconds(cell.idle.unwrap_or_default()),
+            "horizon" => milliseconds(cell.horizon),
+            "round" => milliseconds(cell.round),
+            _ => continue,
+        };
+        numbers.push(Number::new(name, quantity));
+    }
+
+    let ParsedSpec { entry, settings } = cell.parsed_strategy();
+    for parameter in entry
+        .parameters
+        .iter()
+        .filter(|each| settings.is_given(each.name))
+    {
+        let name = parameter.name;
+        let quantity = match parameter.kind {
+            Kind::Count | Kind::Peers | Kind::Number => (settings.number(name) as f64, Unit::Count),
+            Kind::Fraction => percent(settings.fraction(name)),
+            Kind::Duration => milliseconds(settings.duration(name)),
+            Kind::Period => match settings.period(name) {
+                Some(period) => milliseconds(period),
+                None => continue,
+            },
+            Kind::Choice(_) => continue,
+        };
+        let variable = assignments(template)
+            .find(|&(written, _)| written == name)
+            .and_then(|(_, value)| value?.split(['{', '}']).nth(1));
+        numbers.push(Number {
+            parameter: Some(name.to_owned()),
+            variable: variable.map(str::to_owned),
+            ..Number::new(&parameter_label(entry.name, name), quantity)
+        });
+    }
+    numbers
+}
