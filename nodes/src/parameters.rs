@@ -96,7 +96,7 @@ pub enum TopologyUse {
     WhenNamed,
 }
 
-/// The conditions under which a node guarantees delivery.
+/// The conditions under which a node with its default parameters guarantees delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Guarantees {
     /// `true` if every acknowledged value reaches every node in a fault-free run, and `false` if
@@ -141,7 +141,7 @@ pub struct Settings {
     pub(crate) given: BTreeSet<&'static str>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Setting {
     Duration(Duration),
     Period(Option<Duration>),

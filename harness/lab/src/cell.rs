@@ -62,6 +62,11 @@ pub struct Cell {
     pub every: Duration,
     /// The time of the first broadcast.
     pub start: Duration,
+    /// The time for which the nodes run before time zero, from which `start`, `horizon` and the
+    /// faults are counted. The runner derives it from the other fields.
+    pub setup: Duration,
+    /// See [`Conditions::is_endless`]. The runner derives it from the other fields.
+    pub is_endless: bool,
     /// The condition that ends a trial.
     pub until: Until,
     /// The time without rumor traffic after which a trial ends.
@@ -304,6 +309,11 @@ impl Cell {
         }
     }
 
+    /// Returns `true` if the experiment sets the condition `key`.
+    pub(crate) fn sets(&self, key: &str) -> bool {
+        self.written.iter().any(|(name, _)| name == key)
+    }
+
     /// Adds a fault schedule to a cell that has none, without checking that trials can run it.
     pub fn set_faults(&mut self, file: ScheduleFile) {
         self.written.push(("faults".to_owned(), file.name.clone()));
@@ -407,6 +417,9 @@ impl Cell {
     pub(crate) fn conditions(&self, seed: Seed, detail: Detail) -> Result<Conditions, CellError> {
         let neighbors = self.draw_neighbors(seed)?;
         let mut faults = self.draw_faults(seed)?;
+        for fault in faults.iter_mut().flat_map(|plan| &mut plan.schedule.faults) {
+            fault.at += self.setup;
+        }
 
         let immune = self.draw_immune(neighbors.as_deref(), seed);
         if !immune.is_empty() {
@@ -416,7 +429,7 @@ impl Cell {
 
         let broadcasts = (0..self.broadcasts)
             .map(|index| Broadcast {
-                at: self.start + self.every * index,
+                at: self.setup + self.start + self.every * index,
                 origin: self.origin,
             })
             .collect();
@@ -435,10 +448,11 @@ impl Cell {
             uplink: self.uplink,
             payload: self.payload,
             faults: faults.map(Arc::new),
-            horizon: self.horizon,
+            horizon: self.setup + self.horizon,
             max_events: MAX_EVENTS,
             max_in_flight: self.max_in_flight(),
             until_reached_all: self.until == Until::ReachedAll,
+            is_endless: self.is_endless,
             idle: self.idle,
             load_window,
             ..Conditions::new(self.nodes, self.latency)
@@ -630,6 +644,12 @@ pub enum CellError {
         /// The message and location of the panic.
         panic: Panic,
     },
+    /// A threshold search has nothing to measure.
+    #[error(
+        "no value was accepted, because each was given to a node that was down\n\
+         help: change the faults, or choose another `origin` or `start`"
+    )]
+    NothingAccepted,
     /// The first trials all ended in a message storm.
     #[error(
         "`{strategy}` does not quiesce with {nodes} nodes: every trial ended in a message storm; \

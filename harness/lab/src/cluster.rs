@@ -87,6 +87,7 @@ impl Cluster {
                 next_broadcast: 0,
                 origins: Seed(0).rng(),
                 horizon: Time::ZERO + conditions.horizon,
+                is_endless: conditions.is_endless,
                 idle_ns: conditions.idle.map(|timeout| (Time::ZERO + timeout).0),
             },
             transport,
@@ -120,6 +121,8 @@ struct Simulation {
     next_broadcast: usize,
     origins: Rng,
     horizon: Time,
+    /// See [`Conditions::is_endless`].
+    is_endless: bool,
     /// The time without rumor traffic after which a trial ends, in nanoseconds.
     idle_ns: Option<u64>,
 }
@@ -189,6 +192,9 @@ impl Simulation {
             // `Time::MAX` means that no event of any kind is pending.
             if next == Time::MAX {
                 return EndReason::Quiescent;
+            }
+            if self.is_endless && fault_due > self.horizon && self.members.counters.is_complete() {
+                return EndReason::ReachedAll;
             }
             if next > self.horizon || stop.load(Ordering::Relaxed) {
                 return EndReason::Horizon;

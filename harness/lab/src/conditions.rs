@@ -39,8 +39,11 @@ pub struct Conditions {
     pub max_events: u64,
     /// The limit on messages in flight. Exceeding it is a message storm.
     pub max_in_flight: u64,
-    /// Ends the trial once all nodes have all rumors. Needed for strategies that never quiesce.
+    /// Ends the trial once all nodes have all rumors.
     pub until_reached_all: bool,
+    /// `true` if the nodes never quiesce. The trial then ends once all nodes have all rumors, and no
+    /// fault remains that could make a node lose one.
+    pub is_endless: bool,
     /// Ends the trial after this long without rumor traffic. Needed for strategies that poll.
     pub idle: Option<Duration>,
     /// The window over which peak load is measured. Windows are aligned to the start of the trial.
@@ -67,6 +70,7 @@ impl Conditions {
             max_events: 1_000_000_000,
             max_in_flight: 1_000_000_000,
             until_reached_all: false,
+            is_endless: false,
             idle: None,
             load_window: None,
         }

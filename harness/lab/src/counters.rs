@@ -20,6 +20,10 @@ use super::trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
 /// number of nodes.
 const NO_GOAL: u32 = u32::MAX;
 
+/// The rumors have died out once this many timers per node have fired without a rumor being sent.
+/// Unlike a duration, a count of timers fits both fast and slow strategies.
+const SILENT_TIMERS_PER_NODE: u64 = 10;
+
 /// The running measurements of a trial.
 #[derive(Clone, Debug)]
 pub(crate) struct Counters {
@@ -28,6 +32,8 @@ pub(crate) struct Counters {
     pub finished: bool,
     /// The last time at which a rumor was broadcast or sent.
     pub last_activity: Time,
+    /// The number of timers that have fired since `last_activity`.
+    silent_timers: u64,
     /// The limit on messages sent and on timers fired.
     max_events: u64,
     /// The limit on messages in flight.
@@ -84,14 +90,17 @@ impl Counters {
                 audience: conditions.nodes,
                 rumors: Vec::with_capacity(rumors),
                 traffic: TrialTraffic::default(),
+                setup: TrialTraffic::default(),
                 peak_load: 0,
                 met_fault: false,
                 end_reason: EndReason::Quiescent,
                 is_cut_off: false,
+                has_died_out: false,
                 end_time: Time::ZERO,
             },
             finished: false,
             last_activity: Time::ZERO,
+            silent_timers: 0,
             max_events: conditions.max_events,
             max_in_flight: conditions.max_in_flight,
             stopped: Vec::new(),
@@ -112,6 +121,7 @@ impl Counters {
         trial.rumors.clear();
         trial.rumors.resize(rumors, Reach::default());
         trial.traffic = TrialTraffic::default();
+        trial.setup = TrialTraffic::default();
         trial.peak_load = 0;
         trial.met_fault = false;
 
@@ -125,7 +135,14 @@ impl Counters {
 
     /// Records the next broadcast and returns its rumor.
     pub(crate) fn record_broadcast(&mut self, now: Time) -> Rumor {
+        if self.rumors.is_empty() {
+            self.trial.setup = self.trial.traffic;
+            self.trial.peak_load = 0;
+            self.load.fill(Load::default());
+        }
+
         self.last_activity = now;
+        self.silent_timers = 0;
         let rumor = Rumor(self.rumors.len() as u32);
         self.rumors.push(RumorProgress {
             reached: 0,
@@ -202,6 +219,11 @@ impl Counters {
     fn complete(&mut self) {
         self.incomplete_rumors -= 1;
         self.finished |= self.incomplete_rumors == 0 && self.until_reached_all;
+    }
+
+    /// Returns `true` if every rumor has reached the whole audience, or was rejected.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.incomplete_rumors == 0
     }
 
     fn is_stopped(&self, node: Peer) -> bool {
@@ -286,6 +308,7 @@ impl Counters {
         if multicast.rumors > 0 {
             traffic.rumor_messages += count;
             self.last_activity = now;
+            self.silent_timers = 0;
         }
 
         // A duplicated message is sent once but received twice, hence the saturation.
@@ -323,12 +346,13 @@ impl Counters {
     /// Records that a timer fired.
     pub(crate) fn record_timer(&mut self) {
         self.trial.traffic.timers += 1;
+        self.silent_timers += 1;
         self.finished |= self.trial.traffic.timers > self.max_events;
     }
 
     /// Returns the reason why `finished` was set.
     pub(crate) fn end_reason(&self) -> EndReason {
-        if self.until_reached_all && self.incomplete_rumors == 0 {
+        if self.until_reached_all && self.is_complete() {
             EndReason::ReachedAll
         } else {
             EndReason::MessageStorm
@@ -340,7 +364,11 @@ impl Counters {
         self.trial.end_reason = end;
         self.trial.is_cut_off = is_cut_off;
         self.trial.end_time = now;
+        self.trial.has_died_out = self.rumors.len() == self.trial.rumors.len()
+            && self.silent_timers > SILENT_TIMERS_PER_NODE * u64::from(self.trial.nodes);
+
         for (reach, progress) in self.trial.rumors.iter_mut().zip(&self.rumors) {
+            reach.is_rejected = reach.origin.is_none();
             reach.reached = progress.reached;
             reach.last_delivery = progress.last_delivery.since(reach.start);
             reach.last_hop = progress.last_hop;

@@ -21,6 +21,8 @@ pub struct Activity {
     pub timers: bool,
     /// `true` if a fault may have affected a node or a message.
     pub faults: bool,
+    /// `true` if a node sent a message before the first broadcast.
+    pub setup: bool,
 }
 
 impl Activity {
@@ -28,6 +30,7 @@ impl Activity {
         Activity {
             timers: trial.traffic.timers > 0,
             faults: trial.met_fault,
+            setup: trial.setup.sent > 0,
         }
     }
 }
@@ -36,6 +39,7 @@ impl BitOrAssign for Activity {
     fn bitor_assign(&mut self, other: Activity) {
         self.timers |= other.timers;
         self.faults |= other.faults;
+        self.setup |= other.setup;
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 use std::{panic, thread};
 
 use swelkie_nodes::catch_panic;
@@ -21,6 +22,15 @@ const DETAILED_TRIALS: u64 = 256;
 /// A cell is abandoned if this many initial trials all end in a message storm, which means that
 /// they exceed a limit on messages or timers.
 const STORM_PROBE_TRIALS: u64 = 3;
+
+/// Nodes that send messages when they start get at least this long, and at least `SETUP_HOPS` times
+/// the latency, to set themselves up. Waiting for silence would not work for nodes with heartbeats.
+const MIN_SETUP: Duration = Duration::from_secs(1);
+const SETUP_HOPS: u32 = 20;
+
+/// The most trials that test whether the nodes fall silent. One is enough if it has an accepted
+/// value to gossip about.
+const MAX_ENDLESS_PROBES: u64 = 100;
 
 /// The number of batches per thread. With several, threads that finish early take over more work.
 const BATCHES_PER_THREAD: u64 = 8;
@@ -50,6 +60,8 @@ pub fn run_cell(
     trial_count: u64,
     control: Control,
 ) -> Result<Option<CellResult>, CellError> {
+    let cell = &calibrate(cell.clone(), seed, control)?;
+
     // A message storm is slow to simulate, so run a few trials before committing to all of them.
     let probe_count = STORM_PROBE_TRIALS.min(trial_count);
     let probe = run_trials(cell, seed, 0..probe_count, DETAILED_TRIALS, control)?;
@@ -69,6 +81,46 @@ pub fn run_cell(
     };
     measurements.merge(&rest);
     Ok(Some(CellResult::new(cell, seed, measurements)))
+}
+
+/// Tries out the strategy of `cell`, to decide when its trials start and end. Sets [`Cell::setup`]
+/// and [`Cell::is_endless`], unless the experiment has made these choices itself.
+///
+/// # Errors
+/// Returns the same errors as [`run_trials`].
+pub(crate) fn calibrate(mut cell: Cell, seed: Seed, control: Control) -> Result<Cell, CellError> {
+    let silent = Control {
+        progress: &|_| {},
+        ..control
+    };
+
+    if !cell.sets("start") {
+        let first_instant = Cell {
+            horizon: Duration::ZERO,
+            faults: None,
+            ..cell.clone()
+        };
+        let probe = run_trials(&first_instant, seed, 0..1, 0, silent)?;
+        if probe.is_some_and(|probe| probe.activity.setup) {
+            let scheduled = cell
+                .draw_faults(seed)?
+                .and_then(|plan| plan.network.latency);
+            cell.setup = MIN_SETUP.max(scheduled.unwrap_or(cell.latency).mean * SETUP_HOPS);
+        }
+    }
+
+    if !cell.sets("until") {
+        for trial in 0..MAX_ENDLESS_PROBES {
+            let Some(probe) = run_trials(&cell, seed, trial..trial + 1, 0, silent)? else {
+                break;
+            };
+            cell.is_endless = probe.cut_off.horizon > 0;
+            if cell.is_endless || probe.empty == 0 {
+                break;
+            }
+        }
+    }
+    Ok(cell)
 }
 
 /// Runs a range of trials of a cell. Returns `None` if the run was canceled.

@@ -62,6 +62,8 @@ pub struct Trial {
     pub rumors: Vec<Reach>,
     /// The message counts.
     pub traffic: TrialTraffic,
+    /// The part of `traffic` that preceded the first broadcast, and is not charged to the rumors.
+    pub setup: TrialTraffic,
     /// The maximum number of messages that one node received in a
     /// [`load_window`](super::Conditions::load_window).
     pub peak_load: u32,
@@ -71,6 +73,9 @@ pub struct Trial {
     pub end_reason: EndReason,
     /// `true` if messages, timers or broadcasts were still pending at the end.
     pub is_cut_off: bool,
+    /// `true` if the nodes kept running after the last broadcast, but had long stopped sending
+    /// rumors when the trial ended.
+    pub has_died_out: bool,
     /// The time of the last event.
     pub end_time: Time,
 }
@@ -97,6 +102,8 @@ pub struct Reach {
     pub start: Time,
     /// The node that accepted the rumor. `None` if the node was down, so that no node was reached.
     pub origin: Option<Peer>,
+    /// `true` if the rumor was given to a node that never accepted it. It need not reach any node.
+    pub is_rejected: bool,
     /// The number of audience nodes that have the rumor at the end, including the origin.
     pub reached: u32,
     /// For each of [`Milestone::ALL`], the time from the broadcast until the rumor reached that
@@ -142,26 +149,31 @@ pub struct TrialTraffic {
 }
 
 impl Trial {
-    /// Returns `true` if every rumor reached the whole audience.
+    /// Iterates over the rumors that must reach the audience, which are all but the rejected ones.
+    /// Reliability and coverage refer to these rumors.
+    pub(crate) fn required(&self) -> impl Iterator<Item = &Reach> {
+        self.rumors.iter().filter(|rumor| !rumor.is_rejected)
+    }
+
+    /// Returns `true` if some rumors were not rejected, and all of them reached the whole audience.
     #[must_use]
     pub fn reached_all(&self) -> bool {
-        self.rumors
-            .iter()
-            .all(|rumor| rumor.time_to(Milestone::P100).is_some())
+        self.min_coverage_percent() == 100
     }
 
     /// Returns the fraction of the rumors that reached the whole audience.
     pub(crate) fn reached_all_fraction(&self) -> f64 {
-        let rumors = self.rumors.iter();
-        let complete = rumors.filter(|rumor| rumor.time_to(Milestone::P100).is_some());
-        complete.count() as f64 / self.rumors.len().max(1) as f64
+        let complete = self
+            .required()
+            .filter(|rumor| rumor.time_to(Milestone::P100).is_some());
+        complete.count() as f64 / self.required().count().max(1) as f64
     }
 
     /// Returns the lowest coverage of any rumor, in percent, rounded down.
     #[must_use]
     pub(crate) fn min_coverage_percent(&self) -> u8 {
         let audience = u64::from(self.audience.max(1));
-        let fewest = self.rumors.iter().map(|rumor| rumor.reached).min();
+        let fewest = self.required().map(|rumor| rumor.reached).min();
         (100 * u64::from(fewest.unwrap_or(0)) / audience) as u8
     }
 
@@ -173,14 +185,15 @@ impl Trial {
     /// Returns the fraction of broadcasts that no node accepted.
     #[must_use]
     pub(crate) fn rejected_fraction(&self) -> f64 {
-        1.0 - self.accepted().count() as f64 / self.rumors.len().max(1) as f64
+        1.0 - self.required().count() as f64 / self.rumors.len().max(1) as f64
     }
 
-    /// Returns the fraction of the audience that has a rumor, averaged over rumors.
+    /// Returns the fraction of the audience that has a rumor, averaged over the rumors that were
+    /// not rejected.
     #[must_use]
     pub fn coverage(&self) -> f64 {
         let reached = self.rumors.iter().map(|rumor| u64::from(rumor.reached));
-        let expected = self.rumors.len() as u64 * u64::from(self.audience);
+        let expected = self.required().count() as u64 * u64::from(self.audience);
         reached.sum::<u64>() as f64 / expected.max(1) as f64
     }
 

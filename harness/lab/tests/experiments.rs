@@ -163,7 +163,7 @@ fn uplink_delays_the_center_of_a_star() {
 
 #[test]
 fn static_views_cost_three_messages_per_node() {
-    let filter = |cell: &Cell| cell.nodes <= 100 && cell.broadcasts == 1 && !cell.expect.is_empty();
+    let filter = |cell: &Cell| cell.nodes <= 100 && cell.strategy == "views";
     assert_agrees("neighborhoods", 1_000, filter, 2);
 }
 

@@ -97,6 +97,16 @@ pub struct ParsedSpec {
 }
 
 impl ParsedSpec {
+    /// Returns `true` if every parameter has its default value.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn has_default_settings(&self) -> bool {
+        self.entry.parameters.iter().all(|parameter| {
+            let default = parameter.kind.parse(parameter.default);
+            self.settings.values.get(parameter.name) == default.as_ref()
+        })
+    }
+
     /// Returns the name of the parameter that sets the size of the node's random sample, if its
     /// value is so large that the sample contains all `peers`. A value that explicitly asks for all
     /// peers, such as a share of 100%, does not count.

@@ -347,9 +347,16 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
     let metrics = &report.metrics;
     let lost = metrics.get(&format!("{WORKLOAD}.{ACKNOWLEDGED_LOST}"))?;
     let acknowledged = metrics.count_of(&format!("{WORKLOAD}.acknowledged-count"));
-    // A refused value counts as lost. Otherwise a node could meet any target for reliability by
-    // refusing most values.
     let reached_all = acknowledged - lost.as_f64() as u64;
+
+    // A fault can keep a node from accepting a value, which then need not reach any node. Without
+    // that excuse, a refused value counts as lost, or a node could meet any target by refusing.
+    let had_fault = report.faults.iter().any(|fault| fault.affected > 0);
+    let required = if had_fault {
+        acknowledged
+    } else {
+        VALUES_PER_RUN
+    };
 
     // The nodes count as still sending if they sent anything in the second half of the wait.
     // Looking only at the last instant would miss a node with a slow timer.
@@ -365,12 +372,13 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
 
     (acknowledged > 0).then(|| ProgramRun {
         acknowledged,
+        required,
         reached_all,
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
         median_time: report.time_to_all(None, "p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
-        met_fault: sets_network || report.faults.iter().any(|fault| fault.affected > 0),
+        met_fault: sets_network || had_fault,
         has_stopped_nodes: !stopped.is_empty(),
         wait: total_wait,
         work: report.run.events.total,

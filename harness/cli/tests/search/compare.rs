@@ -110,6 +110,25 @@ fn conclusion_states_what_each_contender_achieved() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn tolerance_is_claimed_only_for_default_parameters() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = "--all --builtin shared-with:on=send --builtin shared-with:on=ack --node-count 3 \
+                --time-limit 1 --stress-count 1 --no-store --seed 1";
+    let out = text(&compare(directory.path(), line).stdout);
+    for (name, label) in [
+        ("shared-with:on=send ", " ? "),
+        ("shared-with:on=ack ", "loss and kills"),
+    ] {
+        assert!(
+            out.lines()
+                .any(|row| row.starts_with(name) && row.contains(label)),
+            "{out}"
+        );
+    }
+}
+
+#[test]
 fn long_comparison_has_an_answer_of_three_sentences() {
     let directory = tempfile::tempdir().unwrap();
     let mut line = "--builtin flood --builtin hub --time-limit 1 --rate 20 --seed 7 \

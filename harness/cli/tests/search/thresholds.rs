@@ -236,6 +236,21 @@ fn values_need_not_reach_a_node_that_is_stopped_for_good() {
 
 #[test]
 #[ignore = "slow"]
+fn values_that_were_given_to_a_node_that_was_down_are_not_lost() {
+    let project = Project::new();
+    project.write_node("node", "flood-retry");
+    project.write(
+        "down.toml",
+        "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nfor = '500ms'",
+    );
+    let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
+
+    assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+    assert!(search.stdout.contains("did not accept"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn faults_last_through_the_wait() {
     let project = Project::new();
     project.write_node("node", "flood-retry");

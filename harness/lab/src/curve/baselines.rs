@@ -407,6 +407,7 @@ impl SamplingCurve {
 /// This does not use the parallel runner, which keeps only sums and so cannot give a median.
 fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures>, CellError> {
     let mut times = Vec::new();
+    let mut accepted = 0;
     let mut messages = 0;
     let mut is_cut_off = false;
     for number in 0..TIMED_TRIALS {
@@ -418,6 +419,7 @@ fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures
         let mut cluster = Cluster::new(&cell.registry, &cell.strategy, &conditions)?;
         let trial = cluster.run(seed);
         times.extend(trial.rumors[0].time_to(Milestone::P100));
+        accepted += trial.required().count() as u64;
         messages += trial.traffic.sent;
         is_cut_off |= trial.is_cut_off;
     }
@@ -426,10 +428,10 @@ fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures
     Ok(Some(Figures {
         reached_all: Proportion {
             successes: times.len() as u64,
-            trials: TIMED_TRIALS,
+            trials: accepted,
         },
-        runs: TIMED_TRIALS,
-        cost: (!is_cut_off).then_some(messages as f64 / TIMED_TRIALS as f64),
+        runs: accepted,
+        cost: (!is_cut_off).then_some(messages as f64 / accepted as f64),
         time: times.get(times.len() / 2).copied(),
         is_spreading: false,
     }))

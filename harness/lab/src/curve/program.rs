@@ -43,6 +43,8 @@ pub trait Program: Sync {
 pub struct ProgramRun {
     /// The number of values that a node acknowledged.
     pub acknowledged: u64,
+    /// The number of values that had to reach all nodes. At least 1, and at least `acknowledged`.
+    pub required: u64,
     /// The number of values that were acknowledged and reached all nodes.
     pub reached_all: u64,
     /// The number of messages between nodes. `None` if the nodes were still sending late in the

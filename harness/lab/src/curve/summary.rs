@@ -218,6 +218,7 @@ impl Curve {
     pub(crate) fn setting(&self) -> String {
         let cell = self.question.sampling.candidate_cell(0);
         let activity = Activity {
+            setup: false,
             timers: true,
             faults: self.all_runs().any(|run| run.met_fault),
         };
@@ -386,8 +387,11 @@ impl Curve {
                 "Some times are missing, because Swelkie could not find the values in your nodes' messages.",
             );
         }
-        if self.all_runs().any(|run| run.acknowledged < VALUES_PER_RUN) {
-            notes.push("Some values count as lost because the nodes refused them, were down, or were too slow for --rate.");
+        if self.all_runs().any(|run| run.acknowledged < run.required) {
+            notes.push("Some values count as lost because the nodes refused them, or were too slow for --rate.");
+        }
+        if self.all_runs().any(|run| run.required < VALUES_PER_RUN) {
+            notes.push("In runs with faults, the nodes did not accept every value. The table counts only the values that they accepted.");
         }
 
         let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();

@@ -29,8 +29,7 @@ pub fn shown_metrics(chosen: &[Metric], results: &[CellResult]) -> Vec<Metric> {
             Metric::Time(Milestone::P100),
             Metric::MessagesPerNode,
         ]);
-        // Show rejected broadcasts if there were any. They lower the reliability, but are not the
-        // strategy's fault.
+        // Show rejected broadcasts if there were any. The other metrics leave them out.
         if measured_values(results, Metric::Rejected).any(|fraction| fraction > 0.0) {
             metrics.push(Metric::Rejected);
         }
@@ -270,6 +269,9 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
             .unique(),
     );
 
+    if measured_values(cells, Metric::Rejected).any(|fraction| fraction > 0.0) {
+        notes.push("Values that were given to a node that was down were rejected, and do not have to reach any node.".to_owned());
+    }
     notes.extend(describe_cut_off(cells));
     let mut sufficient = thresholds.iter().filter_map(Threshold::sufficient);
     if sufficient.any(|tally| tally.is_cut_off) {
@@ -305,13 +307,13 @@ fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
             idle,
             horizon,
         } = cell.measurements.cut_off;
-        for (key, trials) in [
-            ("`until`", reached_all),
-            ("`idle`", idle),
-            ("`horizon`", horizon),
+        for (cause, trials) in [
+            ("when all nodes had the values", reached_all),
+            ("at the `idle` timeout", idle),
+            ("at the time limit", horizon),
         ] {
-            if trials > 0 && !causes.contains(&key) {
-                causes.push(key);
+            if trials > 0 && !causes.contains(&cause) {
+                causes.push(cause);
             }
         }
     }
@@ -319,9 +321,9 @@ fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{} ended some trials while the nodes were still gossiping. A count with a ≥ would have grown \
-         if they had continued.",
-        text::list(&causes, causes.len())
+        "In some trials, the nodes were still gossiping, and the count of messages ended {}. A count \
+         with a ≥ would have grown if they had continued.",
+        causes.join(", or ")
     ))
 }
 

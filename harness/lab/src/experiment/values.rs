@@ -90,6 +90,8 @@ impl<'a> CellParser<'a> {
                 .duration("every")?
                 .unwrap_or(DEFAULT_BROADCAST_INTERVAL),
             start: self.duration("start")?.unwrap_or_default(),
+            setup: Duration::ZERO,
+            is_endless: false,
             until: self.choice("until", Until::Quiescent, Until::ReachedAll)?,
             idle: self.duration("idle")?,
             horizon: self.duration("horizon")?.unwrap_or(DEFAULT_HORIZON),
@@ -173,6 +175,7 @@ impl<'a> CellParser<'a> {
                 CellError::Topology(_) => "topology",
                 CellError::ReactiveFault { .. }
                 | CellError::UnmodeledFault { .. }
+                | CellError::NothingAccepted
                 | CellError::ListedOperations(_) => "faults",
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) => "horizon",

@@ -19,8 +19,8 @@ pub enum Metric {
     ValuesReachedAll,
     /// The fraction of broadcasts that no node accepted.
     Rejected,
-    /// The fraction of trials that hit their time limit (the horizon) before they reached all
-    /// nodes.
+    /// The fraction of trials that hit their time limit (the horizon) while a rumor was still
+    /// spreading.
     TimedOut,
     /// The fraction of nodes that had a rumor at the end.
     Coverage,
@@ -87,7 +87,7 @@ const METRICS: [(Metric, &str, &str); 27] = [
     (
         Metric::TimedOut,
         "timed-out",
-        "fraction of trials that the horizon cut off before they reached all nodes",
+        "fraction of trials that the horizon cut off while a value was still spreading",
     ),
     (Metric::Coverage, "coverage", "fraction of nodes reached"),
     (

@@ -86,14 +86,17 @@ impl Sum {
 pub struct Measurements {
     /// A histogram of trials by the final coverage, in percent, of their least widespread rumor.
     pub reached: BTreeMap<u8, u64>,
+    /// The number of trials in which every rumor was rejected. They say nothing about reliability
+    /// or cost, and are not in `reached`.
+    pub empty: u64,
     /// The number of trials that ended in a message storm.
     pub storms: u64,
     /// The trials that ended for another reason before the nodes had finished.
     pub cut_off: CutOff,
-    /// The number of trials that the horizon cut off before they reached all nodes.
+    /// The number of trials that the horizon cut off while their rumors were still spreading.
     pub timed_out: u64,
-    /// The number of timers that fired in all trials.
-    pub timers: u64,
+    /// The number of messages and timers that were simulated in all trials.
+    pub events: u64,
     /// The kinds of event that occurred in any trial.
     pub activity: Activity,
     sums: [Moments; Sum::COUNT],
@@ -124,9 +127,9 @@ pub struct Scale {
 impl Measurements {
     /// Adds a trial that was run with the given `detail`.
     pub(crate) fn add(&mut self, trial: &Trial, detail: Detail) {
-        self.add_to_coverage_histogram(trial.min_coverage_percent(), 1);
+        let required = trial.required().count() as u64;
         self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
-        self.timers += trial.traffic.timers;
+        self.events += trial.traffic.sent + trial.traffic.timers;
         self.activity |= Activity::of(trial);
         if trial.is_cut_off {
             match trial.end_reason {
@@ -134,7 +137,8 @@ impl Measurements {
                 EndReason::Idle => self.cut_off.idle += 1,
                 EndReason::Horizon => {
                     self.cut_off.horizon += 1;
-                    self.timed_out += u64::from(!trial.reached_all());
+                    self.timed_out +=
+                        u64::from(required > 0 && !trial.reached_all() && !trial.has_died_out);
                 }
                 EndReason::Quiescent | EndReason::MessageStorm => {}
             }
@@ -143,6 +147,12 @@ impl Measurements {
         // Fixed-point values keep the sums exact, and so independent of the order of the trials.
         // `estimate` divides by the same scales.
         self.record(Sum::Rejected, billionths(trial.rejected_fraction()));
+        if required == 0 {
+            self.empty += 1;
+            return;
+        }
+
+        self.add_to_coverage_histogram(trial.min_coverage_percent(), 1);
         self.record(Sum::Coverage, billionths(trial.coverage()));
         self.record(
             Sum::ValuesReachedAll,
@@ -162,10 +172,14 @@ impl Measurements {
             }
         }
 
+        // `estimate` divides costs by the number of all broadcasts. Scale them up, so that the
+        // rejected broadcasts do not make the others look cheaper.
+        let scale = trial.rumors.len() as f64 / required as f64;
+        let cost = |count: u64| clamp_count((count as f64 * scale).round() as u64);
         let traffic = &trial.traffic;
-        self.record(Sum::Sent, clamp_count(traffic.sent));
-        self.record(Sum::RumorMessages, clamp_count(traffic.rumor_messages));
-        self.record(Sum::Copies, clamp_count(traffic.copies));
+        self.record(Sum::Sent, cost(traffic.sent - trial.setup.sent));
+        self.record(Sum::RumorMessages, cost(traffic.rumor_messages));
+        self.record(Sum::Copies, cost(traffic.copies));
         if let Some(redundancy) = trial.redundancy() {
             // Redundancy can far exceed 1, so it needs a coarser scale to fit `Moments::MAX_VALUE`.
             self.record(Sum::Redundancy, millionths(redundancy));
@@ -174,7 +188,7 @@ impl Measurements {
         if detail == Detail::Full {
             let hops = trial.accepted().map(|rumor| rumor.last_hop).max();
             self.record(Sum::Hops, i64::from(hops.unwrap_or(0)));
-            self.record(Sum::Bytes, clamp_count(traffic.bytes));
+            self.record(Sum::Bytes, cost(traffic.bytes - trial.setup.bytes));
             self.record(Sum::Load, i64::from(trial.peak_load));
         }
     }
@@ -198,7 +212,8 @@ impl Measurements {
         self.cut_off.idle += other.cut_off.idle;
         self.cut_off.horizon += other.cut_off.horizon;
         self.timed_out += other.timed_out;
-        self.timers += other.timers;
+        self.empty += other.empty;
+        self.events += other.events;
         self.activity |= other.activity;
         for (sum, other) in self.sums.iter_mut().zip(&other.sums) {
             *sum += *other;
@@ -208,10 +223,10 @@ impl Measurements {
     /// Returns the number of trials.
     #[must_use]
     pub fn trials(&self) -> u64 {
-        self.reached.values().sum()
+        self.reached.values().sum::<u64>() + self.empty
     }
 
-    /// Returns the number of messages that were sent in all trials.
+    /// Returns the number of messages that were charged to the rumors of all trials.
     pub(crate) fn messages(&self) -> u64 {
         self.sums[Sum::Sent.index()].sum() as u64
     }
@@ -227,7 +242,7 @@ impl Measurements {
             .sum();
         Proportion {
             successes,
-            trials: self.trials(),
+            trials: self.trials() - self.empty,
         }
     }
 
@@ -284,7 +299,8 @@ impl Measurements {
         // Most metrics are the mean of a sum, multiplied by a unit.
         let (sum, unit) = match metric {
             Metric::Reached(milestone) => {
-                return Some(Estimate::proportion(self.reaching(milestone), confidence));
+                let reaching = self.reaching(milestone);
+                return (reaching.trials > 0).then(|| Estimate::proportion(reaching, confidence));
             }
             Metric::TimedOut => {
                 let timed_out = Proportion {

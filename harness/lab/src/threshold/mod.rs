@@ -24,6 +24,8 @@ mod observations;
 mod result;
 mod steps;
 
+use std::collections::btree_map::{BTreeMap, Entry};
+
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::Shape;
@@ -124,16 +126,6 @@ pub fn placeholder(parameter: &str) -> String {
     format!("{{{parameter}}}")
 }
 
-/// Returns `true` if the nodes of the first trial of `cell` are still gossiping at the horizon.
-fn reaches_horizon(cell: &Cell, seed: Seed, control: Control) -> Result<bool, CellError> {
-    let silent = Control {
-        progress: &|_| {},
-        ..control
-    };
-    let batch = runner::run_trials(cell, seed, 0..1, 0, silent)?;
-    Ok(batch.is_some_and(|batch| batch.cut_off.horizon > 0))
-}
-
 impl Search {
     /// Returns the cell for the candidate with the given index.
     #[must_use]
@@ -164,8 +156,8 @@ impl Search {
     /// Runs the search, and calls `on_step` with the range so far after each step.
     ///
     /// # Errors
-    /// Returns an error if a trial's topology or faults do not fit the cluster, or if the strategy
-    /// panics.
+    /// Returns an error if a trial's topology or faults do not fit the cluster, if the strategy
+    /// panics, or if no node accepts a value.
     pub fn run(
         &self,
         seed: Seed,
@@ -177,8 +169,16 @@ impl Search {
             ..Observations::default()
         };
 
+        let mut cells = BTreeMap::new();
         while let Some(step) = steps::next(self, &observed) {
-            let Some(tally) = self.run_step(step, &mut observed, seed, control)? else {
+            let cell = match cells.entry(step.candidate) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => {
+                    let cell = self.candidate_cell(step.candidate);
+                    entry.insert(runner::calibrate(cell, seed, control)?)
+                }
+            };
+            let Some(tally) = Self::run_step(cell, step, &mut observed, seed, control)? else {
                 return Ok(Outcome::Canceled(Threshold::new(self, seed, observed)));
             };
             *observed.candidates.entry(step.candidate).or_default() += tally;
@@ -189,7 +189,7 @@ impl Search {
 
     /// Runs the trials that follow those in `observed`. Returns `None` if they were canceled.
     fn run_step(
-        &self,
+        cell: &Cell,
         step: Step,
         observed: &mut Observations,
         seed: Seed,
@@ -197,37 +197,25 @@ impl Search {
     ) -> Result<Option<Tally>, CellError> {
         let so_far = observed.candidates.get(&step.candidate);
 
-        let mut cell = self.candidate_cell(step.candidate);
-
-        // If the strategy gossips forever, end its trials once all nodes are reached, because it
-        // has no total cost to measure. With faults, trials must still run to the horizon, because
-        // a node can lose a value again.
-        let mut is_endless = false;
-        if cell.until == Until::Quiescent && cell.faults.is_none() {
-            is_endless = match so_far {
-                Some(tally) => tally.is_cut_off,
-                None => reaches_horizon(&cell, seed, control)?,
-            };
-            if is_endless {
-                cell.until = Until::ReachedAll;
-            }
-        }
-
         // Hops and bytes do not matter, so none of the trials is detailed.
-        let first = so_far.map_or(0, |tally| tally.reached_all.trials);
+        let first = so_far.map_or(0, |tally| tally.reached_all.trials + tally.empty);
         let trials = first..first + step.trials;
-        let Some(batch) = runner::run_trials(&cell, seed, trials, 0, control)? else {
+        let Some(batch) = runner::run_trials(cell, seed, trials, 0, control)? else {
             return Ok(None);
         };
+        if so_far.is_none() && batch.empty == step.trials {
+            return Err(CellError::NothingAccepted);
+        }
         observed.activity |= batch.activity;
 
         let setup = step.trials * u64::from(cell.nodes) * EVENTS_PER_NODE;
         Ok(Some(Tally {
             reached_all: batch.reaching(Milestone::P100),
+            empty: batch.empty,
             messages: batch.messages(),
-            is_cut_off: is_endless || batch.cut_off != CutOff::default() || batch.storms > 0,
+            is_cut_off: batch.cut_off != CutOff::default() || batch.storms > 0,
             timed_out: batch.timed_out,
-            work: batch.messages() + batch.timers + setup,
+            work: batch.events + setup,
         }))
     }
 
@@ -261,8 +249,9 @@ impl Search {
             ..control
         };
         let totals = runner::run_trials(&cell, seed, 0..trials, 0, silent)?
-            .filter(|batch| batch.cut_off == CutOff::default());
-        Ok(totals.map(|batch| batch.messages() as f64 / (trials * broadcasts) as f64))
+            .filter(|batch| batch.cut_off == CutOff::default() && batch.empty < trials);
+        Ok(totals
+            .map(|batch| batch.messages() as f64 / ((trials - batch.empty) * broadcasts) as f64))
     }
 
     /// Returns the theoretical threshold, if there is one. The theory covers only a single
@@ -275,8 +264,7 @@ impl Search {
         let is_among_others = parsed.follows_topology() == Some(false);
         let is_complete_graph =
             is_among_others || matches!(cell.topology, CellTopology::Shape(Shape::Total));
-        let may_end_early =
-            cell.idle.is_some() || cell.written.iter().any(|(key, _)| key == "horizon");
+        let may_end_early = cell.idle.is_some() || cell.sets("horizon");
 
         let ParsedSpec { entry, settings } = parsed;
         let is_plain_sampling = entry.name == "sample"

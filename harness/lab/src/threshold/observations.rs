@@ -28,11 +28,13 @@ pub struct Observations {
 pub struct Tally {
     /// The trials that reached all nodes.
     pub reached_all: Proportion,
+    /// The number of further trials, in which no value was accepted.
+    pub empty: u64,
     /// The number of messages between nodes.
     pub messages: u64,
     /// `true` if a trial ended while nodes were still sending, so that `messages` is not a total.
     pub is_cut_off: bool,
-    /// The number of trials that the horizon cut off before they reached all nodes.
+    /// The number of trials that the horizon cut off while their values were still spreading.
     pub timed_out: u64,
     /// The cost of the trials in simulated events.
     pub work: u64,
@@ -41,6 +43,7 @@ pub struct Tally {
 impl AddAssign for Tally {
     fn add_assign(&mut self, other: Tally) {
         self.reached_all += other.reached_all;
+        self.empty += other.empty;
         self.messages += other.messages;
         self.is_cut_off |= other.is_cut_off;
         self.timed_out += other.timed_out;

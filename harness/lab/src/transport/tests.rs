@@ -378,7 +378,7 @@ fn audience_excludes_permanently_stopped_nodes() {
 }
 
 #[test]
-fn rejected_broadcast_reaches_no_nodes() {
+fn rejected_broadcast_need_not_reach_any_node() {
     for stop in [
         "kind = \"kill\"\nfor = \"50ms\"",
         "kind = \"kill\"\nforever = true",
@@ -392,9 +392,9 @@ fn rejected_broadcast_reaches_no_nodes() {
             (None, 0),
             "{stop}"
         );
-        assert!(!trial.reached_all(), "{stop}");
+        assert!(trial.reached_all(), "{stop}");
         assert!((trial.rejected_fraction() - 0.5).abs() < 1e-12, "{stop}");
-        assert!((trial.coverage() - 0.5).abs() < 1e-12, "{stop}");
+        assert!((trial.coverage() - 1.0).abs() < 1e-12, "{stop}");
     }
 }
 

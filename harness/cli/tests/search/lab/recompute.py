@@ -57,6 +57,9 @@ def flood_with_fault(params):
         if len(reached) == len(audience):
             times.append(max(reached) - params["start"])
     metrics = {name: total / len(cases) for name, total in sums.items()}
+    # A rejected value does not have to reach any node.
+    for name in ["reached-all", "coverage"]:
+        metrics[name] /= 1 - metrics["rejected"]
     if times:
         metrics["time-100"] = sum(times) / len(times)
     return metrics

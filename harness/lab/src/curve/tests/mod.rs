@@ -69,6 +69,7 @@ impl Program for Model {
         let reached_all = groups.count() as u64 * self.together;
         Ok(Some(ProgramRun {
             acknowledged: VALUES_PER_RUN,
+            required: VALUES_PER_RUN,
             reached_all,
             messages: (!self.is_periodic).then_some((setting * VALUES_PER_RUN as f64) as u64),
             median_time: Some(Duration::from_millis(5)),

@@ -191,9 +191,10 @@ fn origin_is_random_unless_the_row_names_it() {
 #[test]
 fn counts_that_were_cut_off_are_marked_and_not_ranked() {
     for (end, key) in [
-        ("until = 'reached-all'", "`until`"),
+        ("until = 'reached-all'", "when all nodes had the values"),
         ("idle = '300ms'", "`idle`"),
-        ("horizon = '1s'", "`horizon`"),
+        ("horizon = '1s'", "when all nodes had the values"),
+        ("horizon = '1s'\nuntil = 'quiescent'", "time limit"),
     ] {
         // Scuttlebutt never stops, but has sent less than flooding when these trials end.
         let results = run(&format!(
@@ -204,11 +205,12 @@ fn counts_that_were_cut_off_are_marked_and_not_ranked() {
 
         let table = table::brief(&results, &[Metric::MessagesPerNode]);
         assert!(table.rows[1][1].starts_with('≥'), "{table:?}");
-        assert!(table::notes(&results, &[])[1].starts_with(key), "{end}");
+        assert!(table::notes(&results, &[])[1].contains(key), "{end}");
     }
 
     // A count that was cut off can still be too high.
-    let results = run("nodes = 3\nstrategy = ['flood', 'scuttlebutt']\nhorizon = '5s'");
+    let results =
+        run("nodes = 3\nstrategy = ['flood', 'scuttlebutt']\nhorizon = '5s'\nuntil = 'quiescent'");
     let sentence = conclusion::of_cells(&results).unwrap();
     assert!(
         sentence.starts_with("`flood` sent the fewest"),
@@ -225,6 +227,114 @@ fn horizon_is_blamed_only_for_the_trials_that_it_cut_off() {
     let metrics = table::shown_metrics(&[Metric::Hops], &results);
     let table = table::brief(&results, &metrics);
     assert_eq!([&table.rows[0][2], &table.rows[1][2]], ["0%", "100%"]);
+}
+
+#[test]
+fn horizon_is_not_blamed_for_a_value_that_has_died_out() {
+    let results = run("strategy = 'views:picks=1,links=directed,redraw=200ms'\nhorizon = '5s'");
+    assert_eq!(results[0].measurements.cut_off.horizon, 50);
+    assert_eq!(results[0].measurements.timed_out, 0);
+
+    // These trials end before the first round, and before the last broadcast.
+    for conditions in [
+        "horizon = '1ms'",
+        "horizon = '5s'\nbroadcasts = 2\nevery = '9s'",
+    ] {
+        let results = run(&format!("strategy = 'bloom'\nnodes = 3\n{conditions}"));
+        assert_eq!(results[0].measurements.timed_out, 50, "{conditions}");
+    }
+}
+
+/// Parses an experiment with 5 nodes, in which n0 is killed `at` some time for a second. `rest`
+/// continues the defaults.
+fn with_restart(at: &str, rest: &str) -> Experiment {
+    let directory = tempfile::tempdir().unwrap();
+    let kill = format!("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '{at}'\nfor = '1s'");
+    std::fs::write(directory.path().join("faults.toml"), kill).unwrap();
+    let text = format!("[defaults]\nnodes = 5\nfaults = 'faults.toml'\n{rest}");
+    Experiment::parse(directory.path().join("test.toml"), &text, &Registry::new()).unwrap()
+}
+
+fn value(result: &CellResult, metric: Metric) -> f64 {
+    let estimate = result.estimate(metric, crate::interval::Confidence::P95);
+    estimate.unwrap().value
+}
+
+#[test]
+fn rejected_values_lower_neither_reliability_nor_cost() {
+    let reached_all = Metric::Reached(crate::Milestone::P100);
+    for result in run_cells(&with_restart(
+        "0s",
+        "strategy = 'flood-retry'\nbroadcasts = [1, 4]",
+    )) {
+        assert!(value(&result, Metric::Rejected) > 0.0);
+        assert_eq!(value(&result, reached_all), 1.0);
+        assert_eq!(result.trials(), 50);
+    }
+
+    // The origin sends 4 messages, and the 3 other nodes that are up send 3 each.
+    for result in run_cells(&with_restart(
+        "0s",
+        "strategy = 'flood'\nbroadcasts = [1, 4]",
+    )) {
+        assert_eq!(value(&result, Metric::MessagesPerBroadcast), 13.0);
+    }
+
+    let results = run_cells(&with_restart("0s", "strategy = 'flood'\norigin = 'n0'"));
+    assert_eq!(
+        table::brief(&results, &[reached_all]).rows[0]
+            .last()
+            .unwrap(),
+        table::NO_DATA
+    );
+    assert!(
+        conclusion::of_cells(&results)
+            .unwrap()
+            .starts_with("Nothing was measured")
+    );
+}
+
+#[test]
+fn threshold_search_counts_only_accepted_values() {
+    let experiment = with_restart(
+        "0s",
+        "[[threshold]]\nparameter = 'picks'\ntarget = 0.9\ntrials = 300\n\
+         conditions = { strategy = 'views:picks={picks}', origin = ['random', 'n0'] }",
+    );
+    let outcome = experiment.searches[0].run(Seed(1), CONTROL, &|_| {});
+    let found = outcome.unwrap().finished().unwrap();
+    assert!(found.sufficient().unwrap().empty > 0);
+
+    let outcome = experiment.searches[1].run(Seed(1), CONTROL, &|_| {});
+    assert!(matches!(
+        outcome,
+        Err(crate::cell::CellError::NothingAccepted)
+    ));
+}
+
+#[test]
+fn setup_is_not_charged_to_the_values() {
+    for conditions in ["", "start = '1s'", "latency = '2s'", "horizon = '50ms'"] {
+        let results = run(&format!(
+            "strategy = 'views:picks=3'\nnodes = 4\n{conditions}"
+        ));
+        // All nodes are linked, so this is the cost of flooding.
+        assert_eq!(
+            value(&results[0], Metric::MessagesPerBroadcast),
+            9.0,
+            "{conditions}"
+        );
+    }
+
+    let (_, found) = search("picks", "strategy = 'views:picks={picks}'");
+    assert!(found[0].messages_per_value().unwrap() < 9.0);
+}
+
+#[test]
+fn endless_gossip_ends_once_no_node_can_lose_the_value() {
+    let results = run_cells(&with_restart("1s", "strategy = 'bloom'\nhorizon = '20s'"));
+    assert_eq!(results[0].measurements.cut_off.reached_all, 50);
+    assert!(results[0].measurements.activity.faults);
 }
 
 #[test]

@@ -186,7 +186,7 @@ impl Writer<'_> {
                 }
                 _ if leaders.len() == nodes.len() => tied.push(metric.noun()),
                 _ => clauses.push(format!(
-                    "{} are too close to rank by {}",
+                    "{} share the lead in {}",
                     self.names(leaders),
                     metric.noun()
                 )),
@@ -199,7 +199,10 @@ impl Writer<'_> {
             (true, true) => None,
             (true, false) => Some(format!("They are {tie}.")),
             (false, true) => Some(format!("{among}{clauses}.")),
-            (false, false) => Some(format!("{among}{clauses}, but they are {tie}.")),
+            (false, false) => Some(match nodes.len() {
+                2 => format!("{among}{clauses}, but they are {tie}."),
+                count => format!("{among}{clauses}, but all {count} are {tie}."),
+            }),
         }
     }
 

@@ -215,7 +215,7 @@ fn csv_cell(value: &Value) -> String {
 /// The faults under which a node guarantees delivery, from the most tolerant to the least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Tolerance {
-    /// The node is a program, or claims no guarantees.
+    /// The node is a program, or claims no guarantees for its parameters.
     Unknown,
     LossAndKills,
     Kills,
@@ -233,6 +233,13 @@ impl Tolerance {
 
         if !guarantees.reaches_all {
             return Tolerance::Probabilistic;
+        }
+
+        // The guarantees are declared for the default parameters, and any other may break them.
+        let spec = test.spec.builtin.as_deref().unwrap_or_default();
+        let parsed = test.harness.registry.parse(spec);
+        if !parsed.is_ok_and(|parsed| parsed.has_default_settings()) {
+            return Tolerance::Unknown;
         }
         match (guarantees.survives_kill, guarantees.tolerates_loss) {
             (true, true) => Tolerance::LossAndKills,

@@ -25,11 +25,15 @@
 //! link takes 2 control messages at startup and at each redraw. A view has about 2·picks peers.
 //!
 //! # Fault tolerance
-//! Tolerates delay. Without faults, a rumor misses a node only if the overlay is disconnected. With
+//! Tolerates delay. Without faults, fixed views miss a node only if the overlay is disconnected. With
 //! 2 picks, this happens in 1 of 55,000 clusters of 8 nodes, which is the worst size. More picks
 //! help against message loss, but rumors are never resent. A restarted node catches up from the
 //! peers that it picks, but forgets which peers picked it. Directed views miss every node that no
 //! other node picked, and keep missing the same nodes until the views are redrawn.
+//!
+//! Redrawing loses rumors even if the overlay is connected at every moment. A node that changes
+//! neighbors while a rumor spreads may leave the old ones before they have it, and join the new ones
+//! after they have forwarded it. `swelkie lab run neighborhoods` measures how often that happens.
 //!
 //! # References
 //! Fenner, Frieze, "On the connectivity of random m-orientable graphs and digraphs", Combinatorica
@@ -137,7 +141,7 @@ impl Strategy for RandomViews {
                 name: "redraw",
                 kind: Kind::Period,
                 default: "never",
-                summary: "time between picking new views",
+                summary: "time between picking new views; a change can make a node miss a value",
             },
             Parameter {
                 name: "retry",
