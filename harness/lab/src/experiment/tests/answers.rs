@@ -331,6 +331,15 @@ fn setup_is_not_charged_to_the_values() {
 }
 
 #[test]
+fn views_that_change_within_a_round_trip_stop_sending_the_value() {
+    let results = run(
+        "strategy = 'views:redraw=100ms'\nnodes = 10\nlatency = '100ms'\n\
+         idle = '200ms'\nhorizon = '5s'",
+    );
+    assert_eq!(results[0].measurements.cut_off.idle, 50);
+}
+
+#[test]
 fn endless_gossip_ends_once_no_node_can_lose_the_value() {
     let results = run_cells(&with_restart("1s", "strategy = 'bloom'\nhorizon = '20s'"));
     assert_eq!(results[0].measurements.cut_off.reached_all, 50);

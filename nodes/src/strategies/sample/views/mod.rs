@@ -58,7 +58,7 @@ pub(crate) struct RandomViews {
     unconfirmed: Vec<Peer>,
     /// The number of link attempts so far. Positive while the retry timer is pending.
     attempts: u32,
-    /// `true` once all links of some view have been confirmed.
+    /// `true` once the node has caught up with the rumors from before its start.
     joined: bool,
 }
 
@@ -193,7 +193,9 @@ impl Strategy for RandomViews {
             }
             Message::Linked { rumors } => {
                 self.unconfirmed.retain(|&peer| peer != from);
-                if self.unconfirmed.is_empty() {
+                // Accept a reply to an earlier view too. If views change faster than replies
+                // arrive, the node would otherwise ask for all rumors forever.
+                if self.unconfirmed.is_empty() || !self.outbound.contains(&from) {
                     self.joined = true;
                 }
                 for &rumor in rumors {
