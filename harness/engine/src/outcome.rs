@@ -87,9 +87,7 @@ pub struct FinishedRun {
     pub races: DataRaces,
     /// The outcome of each activation of a fault, followed by the faults that never started.
     pub faults: Vec<FaultRecord>,
-    /// The faults that waited in vain for a trigger, for the end of another fault, or for a message
-    /// that fits their `match`. This also includes faults that found no targets, corruptions that
-    /// damaged nothing, and requests that no node supports.
+    /// The faults that never fired, although they are not optional.
     pub unfired: Vec<UnfiredFault>,
     /// The types of the messages sent in the main phase. Empty unless the schedule has a pattern.
     pub message_types: MessageTypes,

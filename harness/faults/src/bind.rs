@@ -35,9 +35,56 @@ pub enum BindError {
     /// A dynamic name has no endpoints that the fault can target.
     #[error("{}", explain_empty(.0))]
     EmptyName(Reference),
+    /// A fault on processes has an empty set of targets.
+    #[error("its `targets` select no node; name a node, or raise --node-count")]
+    NoNodes,
     /// The endpoints do not form any link.
-    #[error("its targets selected no links")]
-    NoLinks,
+    #[error("it selects no link, because {0}; {help}", help = .0.help())]
+    NoLinks(#[from] NoLinks),
+}
+
+/// The reason why a selector selects no link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoLinks {
+    /// There are no links between nodes.
+    #[error("the cluster has only one node")]
+    SingleNode,
+    /// There are no recipients, as with only `from = "nodes"`.
+    #[error("all nodes are senders, and none is a recipient")]
+    OnlySenders,
+    /// There are no senders, as with only `to = "nodes"`.
+    #[error("all nodes are recipients, and none is a sender")]
+    OnlyRecipients,
+    /// One side is empty, or both sides are the same node.
+    #[error("it does not have different nodes on its two sides")]
+    OneSide,
+}
+
+impl NoLinks {
+    pub(crate) fn help(self) -> &'static str {
+        match self {
+            NoLinks::SingleNode => "raise --node-count",
+            NoLinks::OnlySenders => r#"to affect all links, write `to = "nodes"`"#,
+            NoLinks::OnlyRecipients => r#"to affect all links, write `from = "nodes"`"#,
+            NoLinks::OneSide => r#"put a node on each side, for example with the keyword "one""#,
+        }
+    }
+}
+
+impl Participants {
+    /// Checks that `links` connects two different endpoints.
+    ///
+    /// # Errors
+    /// Returns the reason why there is no link.
+    pub fn check_links(&self, links: &Links) -> Result<(), NoLinks> {
+        match links {
+            _ if self.has_links(links) => Ok(()),
+            _ if self.nodes.len() == 1 => Err(NoLinks::SingleNode),
+            Links::Between { from, .. } if *from == self.all_nodes() => Err(NoLinks::OnlySenders),
+            Links::Between { to, .. } if *to == self.all_nodes() => Err(NoLinks::OnlyRecipients),
+            _ => Err(NoLinks::OneSide),
+        }
+    }
 }
 
 /// Explains why a reference selects nothing.
@@ -63,8 +110,8 @@ impl Fault {
     /// Resolves the targets of an activation. `lookup` returns the current endpoints of a name.
     ///
     /// # Errors
-    /// Returns an error if a name has no endpoints that this fault can target, or if no links are
-    /// selected.
+    /// Returns an error if a name has no endpoints that this fault can target, or if no nodes or
+    /// links are selected.
     pub fn bind(
         &self,
         cluster: &Participants,
@@ -75,6 +122,17 @@ impl Fault {
             Some(selector) => set_targets(&mut action, selector, cluster, lookup)?,
             None => cluster.empty_set(),
         };
+
+        match &action {
+            Action::Link { links, .. } => cluster.check_links(links)?,
+            // A request without `targets` goes to any member.
+            Action::Operator { .. } if self.reactive.targets.is_none() => {}
+            Action::Process { nodes, .. } | Action::Operator { nodes, .. } => {
+                if nodes.is_empty() {
+                    return Err(BindError::NoNodes);
+                }
+            }
+        }
         Ok(Binding {
             summary: describe::activation(&action, &self.reactive, cluster),
             scope: Scope::of_action(&action, cluster),
@@ -110,12 +168,7 @@ fn set_targets(
         Action::Process { nodes, .. } | Action::Operator { nodes, .. } => {
             *nodes = cluster.nodes_in(&sets[0]);
         }
-        Action::Link { links, .. } => {
-            *links = select_links(selector, &sets, kind, cluster);
-            if !cluster.has_links(links) {
-                return Err(BindError::NoLinks);
-            }
-        }
+        Action::Link { links, .. } => *links = select_links(selector, &sets, kind, cluster),
     }
     Ok(sets.swap_remove(0))
 }

@@ -116,7 +116,8 @@ impl Participants {
     }
 
     /// Returns all links between nodes.
-    pub(crate) fn between_nodes(&self) -> Links {
+    #[must_use]
+    pub fn between_nodes(&self) -> Links {
         Links::Between {
             from: self.all_nodes(),
             to: self.all_nodes(),
@@ -171,13 +172,10 @@ impl Participants {
     }
 
     /// Returns `true` if `links` connects two different endpoints.
-    ///
-    /// In a cluster of one node, it is enough that neither end is empty. A schedule that selects all
-    /// links is not a mistake merely because such a cluster has none.
     pub(crate) fn has_links(&self, links: &Links) -> bool {
         match links {
             Links::Between { from, to } | Links::Both(from, to) => {
-                let is_loop = self.nodes.len() > 1 && from == to && self.names_in(from).len() == 1;
+                let is_loop = from == to && self.names_in(from).len() == 1;
                 !from.is_empty() && !to.is_empty() && !is_loop
             }
             Links::Sides(sides) => group_by_side(sides).len() > 1,

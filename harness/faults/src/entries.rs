@@ -151,8 +151,10 @@ impl TriggerEntry {
 /// that are uniform on `[0, 2 · interval]`.
 #[derive(Clone, Debug)]
 pub(crate) struct RandomFaults {
-    /// The prefix of generated names: `random` as in `random-kill-1`, or `nemesis`.
+    /// The prefix of generated names: `random` as in `random-kill.1`, or `nemesis`.
     pub(crate) prefix: &'static str,
+    /// `true` if a fault of each kind must fire, which `--nemesis` does not require.
+    pub(crate) is_required: bool,
     pub(crate) kinds: Vec<FaultKind>,
     /// The location of `kinds` in the file. `None` for `--nemesis`.
     pub(crate) span: Option<Span>,
@@ -169,6 +171,7 @@ impl RandomFaults {
     pub(crate) fn new(prefix: &'static str, kinds: Vec<FaultKind>) -> RandomFaults {
         RandomFaults {
             prefix,
+            is_required: true,
             kinds,
             span: None,
             interval: DEFAULT_INTERVAL,
@@ -190,6 +193,7 @@ impl From<&Nemesis> for RandomFaults {
     fn from(nemesis: &Nemesis) -> RandomFaults {
         RandomFaults {
             interval: nemesis.interval,
+            is_required: false,
             ..RandomFaults::new("nemesis", nemesis.kinds.clone())
         }
     }

@@ -93,7 +93,7 @@ mod tests;
 mod write;
 
 pub use action::Action;
-pub use bind::{BindError, Binding};
+pub use bind::{BindError, Binding, NoLinks};
 pub use cluster::Participants;
 pub use disk_errors::DiskErrors;
 pub use dynamic::{DynamicTargets, Members, Reference, victim_rank};

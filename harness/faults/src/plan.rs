@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault, Links};
 use swelkie_protocol::diagnostic::Diagnostic;
@@ -167,6 +167,33 @@ impl Schedule {
         steps
     }
 
+    /// Groups the indices of the faults that are repeats of each other. A fault that does not
+    /// repeat is a group by itself.
+    ///
+    /// A saved schedule lists each repeat separately, so in a schedule file, names such as `crash.1`
+    /// and `crash.2` mark repeats. A user may also number unrelated faults in this way, so repeats
+    /// must have the same effect, and wait for the same things.
+    #[must_use]
+    pub fn repeats(&self) -> Vec<Vec<usize>> {
+        let mut groups: Vec<Vec<usize>> = Vec::new();
+        let mut by_name: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
+        for (index, fault) in self.faults.iter().enumerate() {
+            let namesakes = by_name.entry(fault.base_name()).or_default();
+            let found = namesakes.iter().find(|&&group| {
+                let first = &self.faults[groups[group][0]];
+                first.action.effect() == fault.action.effect()
+                    && first.reactive.conditions() == fault.reactive.conditions()
+            });
+            if let Some(&group) = found {
+                groups[group].push(index);
+            } else {
+                namesakes.push(groups.len());
+                groups.push(vec![index]);
+            }
+        }
+        groups
+    }
+
     /// Removes the faults that depend, directly or not, on a fault that is not in the schedule.
     pub fn remove_orphans(&mut self) {
         // Removing a fault can orphan others, so repeat until nothing changes.
@@ -197,7 +224,7 @@ pub enum Origin {
     Named,
     /// A `[[fault]]` table without a `name`. Its generated name is like `kill-1`.
     Unnamed,
-    /// `[random]` or `--nemesis`. The generated name is like `random-kill-1` or `nemesis-kill-1`.
+    /// `[random]` or `--nemesis`. The generated name is like `random-kill.1` or `nemesis-kill-1`.
     Random,
     /// `--availability majority`. The engine adds this fault, and a saved schedule lacks it.
     MajorityPhase,
@@ -259,6 +286,28 @@ impl Fault {
             action,
             reactive,
         }
+    }
+
+    /// Returns the name without the number of a [repeat](Schedule::repeats): `crash` for `crash.2`.
+    #[must_use]
+    pub fn base_name(&self) -> &str {
+        match self.name.rsplit_once('.') {
+            Some((base, number)) if number.parse::<u32>().is_ok() => base,
+            _ => &self.name,
+        }
+    }
+
+    /// Returns `true` if the fault has a `count` that ends it. A `hold` with its own `for` or `until`
+    /// goes on, because its end would release the held messages too early.
+    #[must_use]
+    pub fn ends_at_count(&self) -> bool {
+        let count = self
+            .reactive
+            .filter
+            .as_ref()
+            .and_then(|filter| filter.count);
+        let has_own_end = self.duration.is_some() || self.reactive.until.is_some();
+        count.is_some() && !(self.scope.action == FaultKind::Hold && has_own_end)
     }
 
     /// Returns `true` if the fault works only on programs that run in simulation.

@@ -42,6 +42,15 @@ impl Reactive {
             && self.triggers().next().is_none()
     }
 
+    /// Returns what the fault waits for, without the nodes that each repeat may choose anew.
+    pub(crate) fn conditions(&self) -> impl PartialEq {
+        // A fault whose trigger has `within` starts even without the event.
+        let awaited = self.triggers().filter(|trigger| trigger.within.is_none());
+        let events: Vec<_> = awaited.map(|trigger| &trigger.event).collect();
+        let names: Vec<_> = self.references().map(Reference::name).collect();
+        (&self.after, &self.filter, events, names, self.optional)
+    }
+
     /// Returns the maximum number of times that the fault starts.
     #[must_use]
     pub fn times(&self) -> u32 {

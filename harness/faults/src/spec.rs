@@ -85,7 +85,8 @@ impl ScheduleSpec {
             .iter()
             .filter(|entry| !entry.optional)
             .map(|entry| *entry.at.get_ref());
-        starts.max().unwrap_or_default()
+        let random = self.entries.random.as_ref().map(|random| random.at);
+        starts.chain(random).max().unwrap_or_default()
     }
 
     /// Returns the tables of the schedule.

@@ -208,7 +208,7 @@ impl Tracer {
     pub fn next_wakeup(&self, _: usize) -> Option<u64> {
         match self.0 {}
     }
-    pub fn set_clock(&mut self, _: usize, _: u64, _: i128, _: i64) {
+    pub fn set_clock(&mut self, _: usize, _: u64, _: u64, _: i128, _: i64) {
         match self.0 {}
     }
     pub fn take_call_count(&mut self) -> u64 {

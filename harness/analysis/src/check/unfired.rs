@@ -9,7 +9,7 @@ use swelkie_protocol::text::printable;
 /// Returns an anomaly for each required fault that never fired.
 pub(super) fn check(run: &FinishedRun) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
-    for fault in run.unfired.iter().filter(|fault| !fault.optional) {
+    for fault in &run.unfired {
         let mut text = printable(&format!("{}: {}", fault.name, fault.reason));
         if anomalies.is_empty() {
             text += &help(run);
@@ -32,5 +32,5 @@ fn help(run: &FinishedRun) -> String {
             let _ = write!(text, "\nmessage types seen {place}: {}", types.join(", "));
         }
     }
-    text + "\nhelp: correct the fault, or set `optional = true` if it need not fire"
+    text + "\nhelp: correct the fault, or set `optional = true` in a [[fault]] that need not fire"
 }

@@ -35,11 +35,10 @@ pub(super) fn of_run(
     verdict: &Verdict,
 ) -> Vec<Warning> {
     // Leave out the faults that never fired, which are reported separately.
-    let unfired: FxHashSet<usize> = run.unfired.iter().map(|fault| fault.index).collect();
     let faults: Vec<&FaultRecord> = run
         .faults
         .iter()
-        .filter(|fault| !unfired.contains(&fault.index) && fault.origin != Origin::MajorityPhase)
+        .filter(|fault| !fault.is_unfired && fault.origin != Origin::MajorityPhase)
         .collect();
 
     let mut warnings = Vec::new();
@@ -125,8 +124,14 @@ fn explain_link_faults(
         "a reset affects only the TCP connections that are open between nodes"
     } else if traffic.between_nodes {
         match requirements.operation_source {
-            Source::Generator => "try a higher --rate or longer faults",
-            Source::ShortenedGenerator => "try a higher --rate or a later `operations-until`",
+            Source::Generator => {
+                "your nodes may not use these links, for example between two nodes that are not \
+                 neighbors. If they do, try a higher --rate or longer faults"
+            }
+            Source::ShortenedGenerator => {
+                "your nodes may not use these links. If they do, try a higher --rate or a later \
+                 `operations-until`"
+            }
             Source::Schedule => "list more operations, or try longer faults",
         }
     } else if requirements.has_real_sockets && !traffic.with_services {
@@ -207,9 +212,8 @@ fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
         }
 
         // Skip a required fault that never fired, because it has already made the run unknown.
-        let is_unfired = run.unfired.iter().any(|other| other.index == fault.index);
         let action = fault.scope.request.as_ref()?.name();
-        (!fault.optional && !is_unfired && !accepted.contains(action))
+        (!fault.optional && !fault.is_unfired && !accepted.contains(action))
             .then(|| format!("no `{}` request succeeded: {note}", short(action)))
     })?;
     Some(Warning::new(WarningKind::IneffectiveFaults, text).about(FaultKind::Operator.name()))
@@ -349,7 +353,7 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
     for fault in &run.faults {
         if fault.origin == Origin::Random
             && fault.scope.action != FaultKind::Operator
-            && !found_no_victim(fault)
+            && (fault.start.is_some() || !fault.is_unfired)
         {
             let healed_under_load = match (fault.end, last_operation) {
                 (Some(end), Some(last)) => end.nanos() <= last.invoked,

@@ -8,7 +8,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{Message, RunFiles};
-use crate::common::{Run, report_json, split_words, swelkie, text, with_enough_time};
+use crate::common::{Run, report_json, split_words, swelkie, text, warning_text, with_enough_time};
 
 const MILLISECOND: u64 = 1_000_000;
 
@@ -298,6 +298,103 @@ fn fault_at_or_after_the_time_limit_never_fires() {
         let run = simulate("broadcast", "flood", &schedule)
             .with(|options| options.time_limit = Some(Duration::from_secs(2)));
         assert_validity(&run.report(), validity);
+    }
+}
+
+/// Returns the report of a run with `schedule`, and asserts that the schedule which the run saves
+/// gives the same verdict for the same reasons.
+fn report_and_reproduce(node: &str, schedule: &str, seed: u64) -> Report {
+    let create = |schedule: &str| {
+        simulate("broadcast", node, schedule).with(|options| {
+            options.seed = Some(Seed(seed));
+            options.rate = Some(Rate::PerSecond(5.0));
+        })
+    };
+    let run = create(schedule);
+    let report = run.report_unchecked();
+    let copy = create(&text(&run.bytes("faults.toml"))).report_unchecked();
+    assert_eq!(
+        (report.validity, &report.headline),
+        (copy.validity, &copy.headline),
+        "{schedule}"
+    );
+    report
+}
+
+#[test]
+fn one_start_that_finds_its_targets_is_enough() {
+    for keys in [
+        "kind = 'pause', targets = 'busiest', for = '10ms', every = '1s'",
+        // The first sender is a client, and the second a node.
+        "kind = 'pause', targets = 'sender', for = '10ms', on = { sent = {}, times = 2 }",
+        "kind = 'partition', targets = 'n0', for = '1s', until = { log = 'never' }",
+        "kind = 'loss', count = 1, until = { log = 'never' }",
+        "kind = 'partition', between = ['n0', 'lin-kv']",
+    ] {
+        let report = report_and_reproduce("flood-retry", &format!("fault = [{{ {keys} }}]"), 1);
+        assert_validity(&report, Validity::Valid);
+        assert!(!warning_text(&report).contains("never started"), "{keys}");
+    }
+}
+
+#[test]
+fn fault_that_selects_nothing_never_fires() {
+    let mut lines = Vec::new();
+    for schedule in [
+        "fault = [{ kind = 'partition', targets = 'nodes', for = '1s', every = '1s' }]",
+        "fault = [{ kind = 'loss', from = 'nodes', probability = '50%' }]",
+        "fault = [{ kind = 'one-way', to = 'nodes' }]",
+        "fault = [{ kind = 'kill', targets = 'minority-third' }]",
+        "fault = [{ kind = 'operator', targets = 'minority-third', request = { type = 'read' } }]",
+        "fault = [{ kind = 'hold', count = 1, until = { log = 'never' } }]",
+        "fault = [{ kind = 'loss', targets = 'busiest', match = { type = 'x' }, for = '1s', every = '1s' }]",
+        "fault = [{ name = 'step.1', kind = 'loss', count = 1 }, \
+                  { name = 'step.2', kind = 'loss', count = 1, match = { type = 'x' } }]",
+        "network.link = [{ from = 'nodes', loss = '50%' }]",
+        "random = { kinds = 'partition', at = '10s' }",
+        "random = { kinds = 'kill', targets = 'minority-third', interval = '500ms' }",
+    ] {
+        let report = report_and_reproduce("flood-retry", schedule, 1);
+        assert_eq!(report.headline, "fault-never-fired", "{schedule}");
+        assert!(!warning_text(&report).contains("--rate"), "{schedule}");
+        lines.extend(report.anomalies[0].text.lines().next().map(str::to_owned));
+    }
+    insta::assert_snapshot!(lines.join("\n"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn saved_repeats_give_the_verdict_of_the_original() {
+    const FAULTS: [&str; 4] = [
+        "kind = 'loss', match = { type = 'gossip' }, targets = 'one'",
+        "kind = 'loss', count = 1, between = ['busiest', 'n0']",
+        "kind = 'loss', match = {}, between = ['busiest', 'one']",
+        "kind = 'loss', match = {}, on = { sent = { type = 'read_ok' }, from = 'one' }",
+    ];
+
+    let mut verdicts = Vec::new();
+    for seed in 0..60 {
+        let choose = |name: &str, count: u64| Seed(seed).child(name).0 % count;
+        let schedule = format!(
+            "fault = [{{ {}, at = '{}ms', for = '{}ms', every = '{}ms' }}]",
+            FAULTS[choose("fault", 4) as usize],
+            choose("at", 1000),
+            1 + choose("for", 300),
+            300 + choose("every", 1000)
+        );
+        let node = ["flood", "flood-retry"][choose("node", 2) as usize];
+        let report = report_and_reproduce(node, &schedule, seed);
+
+        let has_fired = report.faults.iter().any(|fault| fault.affected > 0);
+        assert_eq!(
+            report.validity != Validity::Unknown,
+            has_fired,
+            "{seed}: {schedule}"
+        );
+        verdicts.push(report.validity);
+    }
+    for validity in [Validity::Valid, Validity::Invalid, Validity::Unknown] {
+        assert!(verdicts.contains(&validity), "{validity:?}");
     }
 }
 

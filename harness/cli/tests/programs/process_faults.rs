@@ -134,4 +134,15 @@ mod traced {
     fn slow_clock_delays_timers() {
         assert_eq!(sleeps("drift = '-50%'"), [[1.0, 1.0]; 5]);
     }
+
+    #[test]
+    #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+    fn clock_keeps_its_drift_across_a_restart() {
+        // The node last logs at 1 s, and restarts at 6 s. Its clocks drift for 4 s in between.
+        let kill = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1600ms'\nfor = '4400ms'";
+        for (drift, gap) in [("50%", 7.0), ("-50%", 3.0)] {
+            let steps = sleeps(&format!("drift = '{drift}'\n{kill}"));
+            assert_eq!(steps[..3], [[1.0; 2], [gap; 2], [1.0; 2]], "{drift}");
+        }
+    }
 }

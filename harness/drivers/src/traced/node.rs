@@ -50,13 +50,26 @@ impl TracedNode {
     }
 }
 
-/// The combined effect of the clock faults on a node.
+/// The combined effect of the clock faults on a node. It outlives the node's processes.
 #[derive(Clone, Copy, Default)]
 pub(super) struct ClockSkew {
     /// The time by which the wall clock is ahead.
     pub(super) offset_ns: i128,
     /// The amount by which all clocks run fast, in parts per million.
     pub(super) drift_ppm: i64,
+    /// The time of the run at which this skew began, in nanoseconds.
+    pub(super) since: u64,
+    /// The nanoseconds that had passed on the node's clocks by then.
+    pub(super) elapsed: u64,
+}
+
+impl ClockSkew {
+    /// Returns the nanoseconds that have passed on the node's clocks from the start until `now`.
+    pub(super) fn elapsed_at(self, now: Time) -> u64 {
+        let duration = now.0.saturating_sub(self.since);
+        let gain = i128::from(duration) * i128::from(self.drift_ppm) / 1_000_000;
+        self.elapsed + duration.saturating_add_signed(gain as i64)
+    }
 }
 
 /// One incarnation of a node.

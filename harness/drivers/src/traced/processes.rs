@@ -73,6 +73,8 @@ impl Driver<'_> {
                 self.nodes[process_id].clock_skew = ClockSkew {
                     offset_ns,
                     drift_ppm,
+                    since: self.now.0,
+                    elapsed: self.nodes[process_id].clock_skew.elapsed_at(self.now),
                 };
                 self.apply_clock_skew(process_id);
             }
@@ -198,9 +200,16 @@ impl Driver<'_> {
 
         // If the process was paused before it first ran, stagger its start again. Otherwise all
         // such processes would begin at this same instant.
+        let tracer_index = process.tracer_index;
+        self.stagger_start(process_id, tracer_index);
+    }
+
+    /// Lets a process that has not run yet start shortly after the current time.
+    fn stagger_start(&mut self, process_id: ProcessId, tracer_index: usize) {
+        let node = &self.nodes[process_id];
         let seed = node_seed(self.settings.seed, &node.files.name, node.incarnation);
         let start_ns = self.now.0 + start_delay_nanos(process_id, seed);
-        self.tracer.postpone_start(process.tracer_index, start_ns);
+        self.tracer.postpone_start(tracer_index, start_ns);
     }
 
     /// Applies a node's clock offset and drift to its current process.
@@ -210,9 +219,11 @@ impl Driver<'_> {
             let ClockSkew {
                 offset_ns,
                 drift_ppm,
+                since,
+                elapsed,
             } = node.clock_skew;
             self.tracer
-                .set_clock(process.tracer_index, self.now.0, offset_ns, drift_ppm);
+                .set_clock(process.tracer_index, since, elapsed, offset_ns, drift_ppm);
         }
     }
 
@@ -233,7 +244,10 @@ impl Driver<'_> {
                 }
                 let process = TracedProcess::new(id, tracer_index, self.settings.line_limit);
                 self.nodes[process_id].process = Some(process);
+
+                // The start is a deadline on the node's clock, so set it again after that clock.
                 self.apply_clock_skew(process_id);
+                self.stagger_start(process_id, tracer_index);
                 self.report(Input::Process(id, ProcessInput::Started));
             }
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {

@@ -54,13 +54,7 @@ impl Nemesis {
                 .activation_of(id)
                 .expect("permanent faults have no count");
             let fault = &self.schedule.faults[self.activations[index].record.index];
-
-            // Do not end a `hold` that has its own `for` or `until`, because that would release the
-            // held messages too early.
-            let is_hold =
-                matches!(&fault.action, Action::Link { fault, .. } if *fault == LinkFault::Hold);
-            let has_own_end = fault.duration.is_some() || fault.reactive.until.is_some();
-            if !(is_hold && has_own_end) {
+            if fault.ends_at_count() {
                 self.steps.insert((now, Step::End(index)));
             }
         }
@@ -109,6 +103,7 @@ impl Nemesis {
 
         let record = &mut self.activations[index].record;
         record.start = Some(now);
+        self.states[record.index].hits += 1;
         cx.journal
             .record_fault(now, FaultEdge::Start, &record.name, &record.summary);
         info!(at = %now, fault = record.name, summary = record.summary, "fault started");
@@ -146,6 +141,7 @@ impl Nemesis {
         self.states[record.index]
             .binding_error
             .get_or_insert(reason.clone());
+        record.is_unfired = true;
         record.notes.push(FaultNote::Unfired { reason });
     }
 

@@ -16,6 +16,7 @@
 //! | `disk_errors` | Makes disk calls fail. |
 //! | `operator` | Sends administrative requests, such as one that adds a node to the cluster. |
 //! | `minority` | Impairs one minority of the nodes after another, for `--availability majority`. |
+//! | `unfired` | Decides whether each fault has fired. |
 //! | `record` | Defines what the results of a run say about an activation. |
 //!
 //! After the time limit, the *final heal* ends the activations that are still active. Ending an
@@ -36,12 +37,13 @@ mod processes;
 mod record;
 mod targets;
 mod triggers;
+mod unfired;
 mod victim;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use swelkie_faults::{Action, Fault, Participants, Schedule};
+use swelkie_faults::{Action, BindError, Fault, Participants, Schedule};
 use swelkie_network::{Endpoint, EndpointSet, FaultId, LinkFault, Links};
 use swelkie_protocol::{Seed, Time};
 
@@ -57,7 +59,7 @@ pub use matching::MessageTypes;
 pub(crate) use matching::Selections;
 pub use record::{Answer, FaultNote, FaultRecord, NoEffectReason};
 pub(crate) use triggers::DiskPoint;
-pub use triggers::UnfiredFault;
+pub use unfired::UnfiredFault;
 
 /// The network, whose link faults consult the nemesis about each message.
 pub(crate) type Network = swelkie_network::Network<Payload, Selections>;
@@ -126,6 +128,8 @@ impl Activation {
 struct FaultState {
     is_armed: bool,
     activations: u32,
+    /// The number of activations that found their targets.
+    hits: u32,
     ended: u32,
     /// `true` if `match` has selected a message.
     filter_fired: bool,
@@ -170,6 +174,8 @@ pub(crate) struct Nemesis {
     planned_fault_count: usize,
     /// The number of link faults that last for the whole run.
     permanent_fault_count: usize,
+    /// The `[[network.link]]` tables that select no link.
+    unfired_conditions: Vec<UnfiredFault>,
     /// The largest offset that clock faults have given any node's time of day.
     largest_clock_step: Duration,
 }
@@ -216,6 +222,7 @@ impl Nemesis {
             wipes_by_default: config.options.wipe,
             planned_fault_count: faults.len(),
             permanent_fault_count: 0,
+            unfired_conditions: Vec::new(),
             largest_clock_step: Duration::ZERO,
         }
     }
@@ -231,6 +238,16 @@ impl Nemesis {
         for (index, (links, fault)) in permanent.iter().enumerate() {
             let id = FaultId((first + index) as u32);
             network.start_fault(Time::ZERO, id, links.clone(), fault.clone());
+
+            // A condition of the whole network, such as `--loss`, suits a cluster of any size.
+            if let Err(reason) = self.cluster.check_links(links)
+                && *links != self.cluster.between_nodes()
+            {
+                self.unfired_conditions.push(UnfiredFault {
+                    name: "[[network.link]]".to_owned(),
+                    reason: BindError::from(reason).to_string(),
+                });
+            }
         }
     }
 
@@ -338,9 +355,7 @@ impl Nemesis {
     /// Returns the reason why the activation cannot start.
     fn bind(&mut self, now: Time, activation: usize, fleet: &Fleet) -> Result<(), String> {
         let mut fault = self.schedule.faults[self.activations[activation].record.index].clone();
-        if !fault.reactive.is_static() {
-            self.bind_targets(now, activation, &fault)?;
-        }
+        self.bind_targets(now, activation, &fault)?;
 
         // Bind the targets again once the request is chosen. The choice depends on the targets, and
         // the description of the activation depends on both.
@@ -361,7 +376,9 @@ impl Nemesis {
         record.summary = binding.summary;
         record.scope = binding.scope;
         *action = binding.action;
-        self.targets.insert(fault.name.clone(), binding.targets);
+        if fault.reactive.targets.is_some() {
+            self.targets.insert(fault.name.clone(), binding.targets);
+        }
         Ok(())
     }
 
@@ -441,7 +458,13 @@ impl Nemesis {
 
     /// Returns what became of the faults. If the run never reached its final heal, it ended too
     /// early for any fault to count as unfired.
-    pub(crate) fn into_outcome(self, network: &Network, is_healed: bool) -> NemesisOutcome {
+    pub(crate) fn into_outcome(mut self, network: &Network, is_healed: bool) -> NemesisOutcome {
+        let unfired = if is_healed {
+            self.note_unfired()
+        } else {
+            Vec::new()
+        };
+
         let mut records = Vec::new();
         for (index, activation) in self.activations.iter().enumerate() {
             let mut record = activation.record.clone();
@@ -451,27 +474,6 @@ impl Nemesis {
             records.push(record);
         }
 
-        // The activations begin with the first one of each fault, in the order of the schedule, so
-        // a fault's index is also that of its first record.
-        let unfired = if is_healed {
-            self.unfired()
-        } else {
-            Vec::new()
-        };
-        for fault in &unfired {
-            // Do not add a second note if the fault found no targets or no files. That was noted
-            // when it happened.
-            if self.states[fault.index].binding_error.is_none()
-                && self.explain_harmless(fault.index).is_none()
-            {
-                let reason = fault.reason.clone();
-                records[fault.index]
-                    .notes
-                    .push(FaultNote::Unfired { reason });
-            }
-        }
-
-        // This must come last, because the code above finds a fault's record by its index.
         records.sort_by_key(|record| record.start.unwrap_or(Time::MAX));
         NemesisOutcome {
             records,

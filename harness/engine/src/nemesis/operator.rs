@@ -326,9 +326,9 @@ impl Nemesis {
         if call.answer == Answer::Refused && call.is_unsupported {
             let name = short(call.request.name());
             let reason = format!("no node that was asked supports the action `{name}`");
-            self.states[record.index]
-                .binding_error
-                .get_or_insert(reason);
+            let state = &mut self.states[record.index];
+            state.hits -= 1;
+            state.binding_error.get_or_insert(reason);
         }
         if call.answer == Answer::Accepted && !call.has_targets {
             // Drop the notes about members that refused the request before one accepted it. They

@@ -49,6 +49,9 @@ pub struct FaultRecord {
     /// `true` if the schedule allows the fault to have no effect.
     #[serde(skip)]
     pub optional: bool,
+    /// `true` if a condition was never met, such as a trigger, a target or a file to damage.
+    #[serde(skip)]
+    pub is_unfired: bool,
     /// The events that started and ended the fault, details of its effects, and explanations for a
     /// lack of effect.
     pub notes: Vec<FaultNote>,
@@ -71,6 +74,7 @@ impl FaultRecord {
             affected: 0,
             affected_nodes: BTreeSet::new(),
             optional: false,
+            is_unfired: false,
             notes: Vec::new(),
         }
     }

@@ -1,33 +1,18 @@
 //! Evaluates the triggers with which a fault starts (`on`) or ends (`until`) at a message, a log
-//! line or a *crash point*, such as a disk call. Also explains why a trigger never fired.
+//! line or a *crash point*, such as a disk call.
 //!
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
 
 use swelkie_faults::{FaultKind, Members, Schedule, Trigger, TriggerEvent};
 use swelkie_network::Endpoint;
-use swelkie_protocol::text::{counted, excerpt};
-use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 
 use super::matching::Fields;
 use super::{FaultNote, Nemesis, Step, Target};
 use crate::messaging::{Directory, Packet};
 use crate::stage::Stage;
-
-/// A fault that did not run as the schedule asked, because a condition that it waited for was never
-/// met.
-#[derive(Clone, Debug)]
-pub struct UnfiredFault {
-    /// The fault's index in the schedule.
-    pub index: usize,
-    /// The fault's name in the schedule.
-    pub name: String,
-    /// The condition that was never met, such as `no message matched { type = "ack" }`.
-    pub reason: String,
-    /// `true` if the schedule allows the fault not to fire.
-    pub optional: bool,
-}
 
 /// The participants of a message, a log line or a crash point.
 #[derive(Clone, Copy)]
@@ -453,96 +438,4 @@ impl Nemesis {
                 .iter()
                 .any(|name| self.lookup(now, fault, name, cause).contains(endpoint))
     }
-
-    /// Returns the faults with a condition that was never met, such as a trigger, a target or a
-    /// file to damage. A fault that depends only on the clock is not included merely because the
-    /// run ended before its time limit. Call this after the final heal.
-    pub(super) fn unfired(&self) -> Vec<UnfiredFault> {
-        let faults = self.schedule.faults.iter().enumerate();
-        faults
-            .filter_map(|(index, fault)| {
-                Some(UnfiredFault {
-                    index,
-                    reason: self.explain_unfired(index)?,
-                    name: fault.name.clone(),
-                    optional: fault.reactive.optional,
-                })
-            })
-            .collect()
-    }
-
-    /// If the fault with this `index` is a corruption that damaged nothing in any of its
-    /// activations, returns the note that says why.
-    pub(super) fn explain_harmless(&self, index: usize) -> Option<&FaultNote> {
-        if self.schedule.faults[index].scope.action != FaultKind::Corrupt {
-            return None;
-        }
-        let records = self.activations.iter().map(|each| &each.record);
-        let mut own = records.filter(|record| record.index == index);
-        if own.any(|record| record.affected > 0) {
-            return None;
-        }
-        let mut notes = self.activations[index].record.notes.iter();
-        notes.find(|note| matches!(note, FaultNote::Undamaged { .. }))
-    }
-
-    /// Returns the first condition of a fault that was never met, if there is one.
-    fn explain_unfired(&self, index: usize) -> Option<String> {
-        let fault = &self.schedule.faults[index];
-        let reactive = &fault.reactive;
-        let state = &self.states[index];
-        if !state.is_armed && fault.at >= self.cluster.time_limit && reactive.after.is_none() {
-            return Some(format!(
-                "it would start at {}, but the time limit is {}",
-                exact_duration(fault.at),
-                exact_duration(self.cluster.time_limit)
-            ));
-        }
-        if let Some(note) = self.explain_harmless(index) {
-            return Some(note.to_string());
-        }
-        if reactive.is_static() {
-            return state.binding_error.clone();
-        }
-
-        // The conditions are checked in the order in which a fault must meet them.
-        if !state.is_armed {
-            return Some(match &reactive.after {
-                Some(after) => format!("`{after}` did not end in time for it to start"),
-                None => "the time limit came first".to_owned(),
-            });
-        }
-        if let Some(on) = &reactive.on
-            && state.activations == 0
-        {
-            let subject = format!("on {}", on.describe(&self.cluster));
-            return Some(explain_no_match(&subject, "event", on.skip));
-        }
-        if let Some(error) = &state.binding_error {
-            return Some(error.clone());
-        }
-
-        if let Some(filter) = &reactive.filter
-            && !state.filter_fired
-        {
-            let subject = format!("match {}", filter.pattern);
-            let reason = explain_no_match(&subject, "message", filter.skip);
-            return Some(format!("{reason} on its links"));
-        }
-        if let Some(until) = &reactive.until
-            && !state.until_fired
-        {
-            let subject = format!("until {}", until.describe(&self.cluster));
-            return Some(explain_no_match(&subject, "event", until.skip));
-        }
-        None
-    }
-}
-
-fn explain_no_match(subject: &str, noun: &str, skip: u64) -> String {
-    if skip == 0 {
-        return format!("`{subject}` saw no such {noun}");
-    }
-    let skipped = counted(skip, noun, &format!("{noun}s"));
-    format!("`{subject}` skips {skipped} and saw no more than that")
 }

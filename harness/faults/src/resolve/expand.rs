@@ -12,6 +12,7 @@ use super::Resolver;
 use super::dependencies::Dependencies;
 use crate::action::Action;
 use crate::diagnostics::{error_at, warning_at};
+use crate::dynamic::{DynamicTargets, Members};
 use crate::entries::FaultEntry;
 use crate::format::Selection;
 use crate::kinds::FaultEffect;
@@ -82,11 +83,17 @@ impl Resolver<'_> {
         let mut reactive = self.resolve_reactive(entry, name, dependencies, &mut rng)?;
         let action = self.resolve_action(entry, &reactive, &mut rng)?;
 
-        // Make the later occurrences optional if they depend on the course of the run, because the
-        // run may end before they can fire.
-        let may_not_fire = !reactive.is_static() || matches!(action, Action::Operator { .. });
-        if index > 0 && may_not_fire {
-            reactive.optional = true;
+        // An operator's action without nodes goes to any member. If its `targets` select no node,
+        // keep that empty selector, so that the fault does not start.
+        if let (Action::Operator { nodes, .. }, Selection::Targets(_)) = (&action, &entry.selection)
+            && nodes.is_empty()
+        {
+            reactive
+                .targets
+                .get_or_insert(DynamicTargets::Targets(Members {
+                    fixed: self.cluster.empty_set(),
+                    dynamic: Vec::new(),
+                }));
         }
 
         let mut at = *entry.at.get_ref();

@@ -46,9 +46,9 @@ impl Resolver<'_> {
     }
 
     pub(super) fn warn_if_no_links(&mut self, links: &Links, span: Span) {
-        if !self.cluster.has_links(links) {
+        if let Err(reason) = self.cluster.check_links(links) {
             let warning = warning_at(span, "no links are selected");
-            self.warn(warning.with_label("a link needs a sender and a different recipient"));
+            self.warn(warning.with_label(reason.to_string()));
         }
     }
 

@@ -61,7 +61,9 @@ impl Resolver<'_> {
         }
     }
 
-    /// Adds the faults of one `kind`. Warns instead if there are too few nodes or too little time.
+    /// Adds the faults of one `kind`. There may be too few nodes or too little time for them. A
+    /// required kind then gets faults that cannot fire, so that the run reports it, and so does a
+    /// run of the saved schedule. Any other kind is skipped.
     fn expand_random_kind(
         &mut self,
         section: &RandomFaults,
@@ -71,19 +73,31 @@ impl Resolver<'_> {
     ) {
         let seed = run_seed.child(section.prefix).child(kind.name());
         let node_count = self.cluster.nodes.len();
-        let keywords = usable_keywords(section, kind, node_count);
+        let mut keywords = usable_keywords(section, kind, node_count);
         if keywords.is_empty() {
             self.warn(too_few_nodes(section, kind, node_count));
-            return;
+            if !section.is_required {
+                return;
+            }
+            keywords = usable_keywords(section, kind, usize::MAX);
         }
 
         let timing = Timing::new(section, kind, self.cluster.time_limit);
-        let slots = timing.draw_slots(options.operation_gap, &mut seed.fork("times"));
+        let mut slots = timing.draw_slots(options.operation_gap, &mut seed.fork("times"));
         if slots.is_empty() {
             self.warn(too_little_time(section, kind, timing.window.end));
+            if section.is_required {
+                slots.push(TimeSlot {
+                    start: section.at.max(self.cluster.time_limit),
+                    duration: None,
+                    gap_after: Duration::ZERO,
+                });
+            }
         }
 
-        let name_prefix = format!("{}-{kind}-", section.prefix);
+        // Name the faults of a required kind as repeats, because it is enough that one fires.
+        let separator = if section.is_required { '.' } else { '-' };
+        let name_prefix = format!("{}-{kind}{separator}", section.prefix);
         let mut last_number = 0;
         for (index, slot) in slots.iter().enumerate() {
             // Stop generating faults. The caller reports that the schedule has too many.
@@ -94,7 +108,8 @@ impl Resolver<'_> {
             let name = self.next_name(&name_prefix, &mut last_number);
             let mut rng = seed.fork(&(index + 1).to_string());
             let action = self.draw_action(section, kind, &keywords, &mut rng);
-            let fault = self.draw_fault(name, slot, action, options, &mut rng);
+            let mut fault = self.draw_fault(name, slot, action, options, &mut rng);
+            fault.reactive.optional &= !section.is_required;
             self.faults.push(fault);
         }
     }
@@ -123,7 +138,9 @@ impl Resolver<'_> {
         // Replace the drawn targets of a corruption with the run's single victim. This does not
         // contradict a keyword such as `minority`: for a corruption, the keyword only limits the
         // number of targets, and every usable keyword allows at least one node.
-        if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
+        if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action)
+            && !nodes.is_empty()
+        {
             nodes.clear();
             reactive.targets = Some(DynamicTargets::Targets(Members {
                 fixed: self.cluster.empty_set(),
@@ -226,8 +243,7 @@ fn min_nodes(keyword: Keyword, kind: FaultKind) -> usize {
     match keyword {
         Keyword::MinorityThird => 4,
         Keyword::Minority | Keyword::MajoritiesRing => 3,
-        Keyword::One | Keyword::Majority | Keyword::Random if kind.blocks_messages() => 2,
-        Keyword::All if !kind.targets_processes() => 2,
+        _ if !kind.targets_processes() => 2,
         Keyword::One | Keyword::Majority | Keyword::Random | Keyword::All => 1,
     }
 }

@@ -300,3 +300,20 @@ fn every_kind_starts_and_heals() {
         }
     }
 }
+
+#[test]
+fn nemesis_requires_no_fault_without_targets() {
+    for (kind, size) in FaultKind::ALL
+        .into_iter()
+        .flat_map(|kind| (1..6).map(move |size| (kind, size)))
+    {
+        let options = nemesis_options(kind.name(), Duration::from_secs(1)).unwrap();
+        let cluster = cluster(size);
+        let empty = ScheduleSpec::default();
+        let plan = resolve_with(&empty, &options, &cluster, &BTreeMap::new(), Seed(7)).unwrap();
+        for fault in plan.schedule.faults {
+            let binding = fault.bind(&cluster, |_| cluster.empty_set());
+            assert!(fault.reactive.optional || binding.is_ok(), "{fault:?}");
+        }
+    }
+}

@@ -122,11 +122,11 @@ fn link_from_a_node_to_itself_is_no_link() {
     let cluster = cluster(5);
     let plan = plan("fault = [{ kind = 'hold', between = ['busiest', 'n0'] }]");
     let binding = plan.schedule.faults[0].bind(&cluster, |_| cluster.node_set(&[0]));
-    assert_eq!(binding.unwrap_err(), BindError::NoLinks);
+    assert_eq!(binding.unwrap_err(), NoLinks::OneSide.into());
 }
 
 #[test]
-fn single_node_accepts_faults_on_all_its_links() {
+fn single_node_has_no_links() {
     let text = "network.loss = '1%'
         fault = [
             { kind = 'slow', delay = '1s' },
@@ -135,10 +135,10 @@ fn single_node_accepts_faults_on_all_its_links() {
         ]";
     let cluster = cluster(1);
     let plan = plan_with(text, &cluster, 1);
-    assert_eq!(plan.warnings, []);
-    assert_eq!(plan.restrict(&cluster, &cluster), plan);
+    assert_eq!(plan.warnings.len(), 2);
     for fault in &plan.schedule.faults {
-        assert!(fault.bind(&cluster, |_| cluster.all_nodes()).is_ok());
+        let binding = fault.bind(&cluster, |_| cluster.all_nodes());
+        assert_eq!(binding.unwrap_err(), NoLinks::SingleNode.into());
     }
 }
 

@@ -328,14 +328,14 @@ impl Clock {
     }
 
     /// Sets the wall-clock offset in nanoseconds, and the drift of all clocks in parts per million,
-    /// effective from the run time `run`.
-    pub(crate) fn set_skew(&mut self, run: u64, offset: i128, drift_ppm: i64) {
+    /// effective from the run time `run`. By then, `elapsed` nanoseconds have passed on the clocks.
+    pub(crate) fn set_skew(&mut self, run: u64, elapsed: u64, offset: i128, drift_ppm: i64) {
         // The wall clock cannot be before 1970, and must leave room to advance.
         let wall_offset = i128::from(self.start_date) - i128::from(Clock::START) + offset;
         self.wall_offset = wall_offset.clamp(0, i64::MAX.into()) as u64;
         self.rate = Rate {
             run,
-            node: self.node_time(run),
+            node: Clock::START + elapsed,
             drift_ppm,
         };
     }
@@ -523,7 +523,7 @@ mod tests {
     #[test]
     fn slow_clock_reaches_its_deadlines() {
         let mut clock = Clock::new(0, START_DATE);
-        clock.set_skew(0, -5_000, -999_999);
+        clock.set_skew(0, 0, -5_000, -999_999);
         assert_eq!(clock.run_time(clock.after(u64::MAX / 2)), u64::MAX);
         let deadline = clock.after(7);
         assert_eq!(clock.run_time(deadline), 7_000_000);
@@ -544,14 +544,14 @@ mod tests {
             [monotonic, wall].map(|deadline| clock.run_time(deadline)),
             [2_001_000; 2]
         );
-        clock.set_skew(1_000, 500_000, 1_000_000);
+        clock.set_skew(1_000, 1_000, 500_000, 1_000_000);
         assert_eq!(
             [monotonic, wall].map(|deadline| clock.run_time(deadline)),
             [1_001_000, 751_000]
         );
         assert_eq!(clock.deadline_at(1_001_000), monotonic);
         clock.advance(2_000_000);
-        clock.set_skew(1_001_000, 0, 0);
+        clock.set_skew(1_001_000, 2_001_000, 0, 0);
         assert_eq!(clock.run_time(clock.after(5)), 1_001_005);
     }
 }
