@@ -12,9 +12,7 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
     Some(match cause.reason? {
         Reason::NotRetried => {
             "dropped messages are resent too late, or never. Resend each value until it is \
-             acknowledged, or let the nodes regularly ask each other for missing values. If you \
-             do resend, give each message its own `msg_id`, so that one acknowledgment cannot end \
-             the retries of another."
+             acknowledged, or let the nodes regularly ask each other for missing values."
         }
         Reason::SentWhenRead => {
             "the node lacks a timer, or its timer is slower than the recovery. Gossip regularly \

@@ -129,6 +129,7 @@ int main(int count, char **arguments) {
     FILE *input = fopencookie(0, "r", (cookie_io_functions_t){read_input});
     setvbuf(input, input_buffer, _IOFBF, sizeof input_buffer);
 
+    if MODE("assert-early") fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"start\"}\n", stderr);
     while (fgets(line, sizeof line, input)) {
         if (!strstr(line, "\"msg_id\":")) continue;
         if (strstr(line, "\"echo\":")) work();
@@ -147,7 +148,7 @@ int main(int count, char **arguments) {
     if MODE("save-in-thread") pthread_create(&(pthread_t){0}, 0, save, 0);
     if (MODE("assert") || MODE("assert-no-exit")) fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
     if MODE("assert-no-exit") compute_forever(0);
-    if (MODE("reread") || MODE("save-in-thread") || MODE("assert")) for (;;) read_input(0, line, 1);
+    if (MODE("reread") || MODE("save-in-thread") || MODE("assert") || MODE("assert-early")) for (;;) read_input(0, line, 1);
     if MODE("complain") for (;;) fputs("closed\n", stderr);
     if MODE("spin") while (!released) {}
     return 0;

@@ -138,37 +138,37 @@ fn loop_after_eof_is_cut_short_and_leaves_the_run_exact() {
     let directory = build.path();
     let exiting = simulate(&mut program(), directory, "--node-count 5 exit");
 
-    for mode in ["reread", "complain", "spin"] {
-        let arguments = format!("--node-count 5 {mode}");
+    for mode in ["reread", "complain", "spin", "assert-early"] {
+        let arguments = format!("--node-count 5 -- {mode}");
         let normal = simulate(&mut program(), directory, &arguments);
-        assert_eq!(normal.warnings, exiting.warnings, "{mode}");
-        assert!(normal.log.lines().count() < 1_000, "{mode}");
-        assert_eq!(count_eofs(&logs(directory, 5)), 5, "{mode}");
+        let (slow_exit, others): (Vec<_>, Vec<_>) = normal
+            .warnings
+            .lines()
+            .partition(|line| line.contains("n0 kept working"));
+        assert!(slow_exit[0].contains("--shutdown-timeout"), "{mode}");
+        assert_eq!(others, Vec::from_iter(exiting.warnings.lines()), "{mode}");
+        assert!(normal.log.lines().count() < 4_100, "{mode}");
+        assert_eq!(count_eofs(&logs(directory, 5)), 1, "{mode}");
 
         let fast = simulate(program().env(FAST_TICKS, "1"), directory, &arguments);
         assert!(normal == fast, "{mode}");
     }
-
-    let warnings = simulate(&mut program(), directory, "--node-count 8 reread").warnings;
-    assert!(warnings.contains("n0 kept working"), "{warnings}");
-    assert_eq!(count_eofs(&logs(directory, 8)), 5);
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn loop_after_eof_costs_no_real_work_and_no_assertion() {
+#[ignore = "slow"]
+fn longer_shutdown_timeout_lets_real_work_finish() {
     let build = build_node();
     let directory = build.path();
 
     for mode in ["save-in-thread", "save-and-wait"] {
-        simulate(&mut program(), directory, &format!("--node-count 2 {mode}"));
+        let arguments = format!("--node-count 2 --shutdown-timeout 5 -- {mode}");
+        let warnings = simulate(&mut program(), directory, &arguments).warnings;
+        assert!(!warnings.contains("kept working"), "{warnings}");
         for log in logs(directory, 2) {
             assert!(log.contains("saved 5000"), "{mode}");
         }
     }
-
-    simulate(&mut program(), directory, "--node-count 8 assert");
-    assert_eq!(count_eofs(&logs(directory, 8)), 8);
 }
 
 #[test]
@@ -176,9 +176,9 @@ fn loop_after_eof_costs_no_real_work_and_no_assertion() {
 fn shutdown_waits_for_only_one_endless_computation() {
     let build = build_node();
     for (mode, has_written) in [("silent-no-exit", false), ("no-exit", true)] {
-        let warnings = simulate(&mut program(), build.path(), mode).warnings;
+        let warnings = simulate(&mut program(), build.path(), &format!("-- {mode}")).warnings;
         assert!(warnings.contains("n0 kept working"), "{warnings}");
-        assert_eq!(warnings.contains("system call"), has_written, "{warnings}");
+        assert!(warnings.contains("may not be reproducible"), "{warnings}");
         assert_eq!(count_eofs(&logs(build.path(), 5)), usize::from(has_written));
     }
 }
@@ -187,18 +187,21 @@ fn shutdown_waits_for_only_one_endless_computation() {
 #[ignore = "slow"]
 fn run_is_unknown_if_nodes_with_assertions_never_get_their_eof() {
     let build = build_node();
-    let line = "test -w echo --sim --time-limit 1 --seed 1 --no-store --bin ./node assert-no-exit";
-    let output = program()
-        .current_dir(&build)
-        .args(split_words(line))
-        .output()
-        .unwrap();
-    assert!(
-        output
-            .stdout
-            .starts_with(b"UNKNOWN: unchecked-node-assertions"),
-        "{output:?}"
-    );
+    for mode in ["assert", "assert-no-exit"] {
+        let line = "test -w echo --sim --time-limit 1 --seed 1 --no-store --bin ./node --";
+        let output = program()
+            .current_dir(&build)
+            .args(line.split(' '))
+            .arg(mode)
+            .output()
+            .unwrap();
+        assert!(
+            output
+                .stdout
+                .starts_with(b"UNKNOWN: unchecked-node-assertions"),
+            "{output:?}"
+        );
+    }
 }
 
 /// Returns a command that runs the copy of Swelkie in `directory` as an ordinary user. The user has

@@ -625,6 +625,21 @@ fn latency_that_reads_cannot_measure_is_that_of_the_messages() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn latency_that_neither_messages_nor_reads_show_needs_a_higher_rate() {
+    let project = Project::new();
+    project.write_node("files", "shared-file");
+    let output = project.run(
+        "compare --sim --builtin flood --bin ./files --node-count 3 --rate 1 --seed 1 \
+         --stress-count 1 --no-report",
+    );
+    assert!(
+        output.stdout.contains("reads instead, raise --rate"),
+        "{output}"
+    );
+}
+
+#[test]
 fn live_contenders_run_once() {
     let directory = tempfile::tempdir().unwrap();
     let out = text(

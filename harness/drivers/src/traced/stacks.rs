@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_engine::ProcessId;
 use swelkie_protocol::Time;
-use swelkie_tracer::Stream;
+use swelkie_tracer::{Halt, Stream};
 
 use super::driver::Driver;
 use crate::linux;
@@ -13,6 +13,9 @@ use crate::programs::stacks::{self, MAX_NODES, MAX_PROCESSES, Runtime, StackDump
 
 /// The virtual time that a process has to print its stacks.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of system calls after which a process gets no more time to print its stacks. Unlike a
+/// limit in real time, this ends the dump at the same point in every run.
+const MAX_CALLS: u64 = 100_000;
 
 impl Driver<'_> {
     /// Returns an excerpt of the stacks of each unresponsive node that prints them, by node index.
@@ -79,13 +82,14 @@ impl Driver<'_> {
         let mut now = self.now;
         let mut calls = 0;
         loop {
-            let may_continue = self.run_at_instant(index, now, &mut calls);
+            let stop = self.tracer.run(index, now.0, now.0, &mut || true);
+            calls += self.tracer.take_call_count();
             for chunk in self.tracer.take_output(index) {
                 if chunk.stream == dump_stream {
                     dump.push(&chunk.bytes);
                 }
             }
-            if !may_continue || dump.is_complete() {
+            if stop.halt != Halt::Idle || calls >= MAX_CALLS || dump.is_complete() {
                 return;
             }
 

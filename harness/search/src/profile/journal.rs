@@ -48,6 +48,8 @@ pub(super) struct Traffic {
     pub has_peer_traffic: bool,
     /// `true` if any node accepted a TCP connection from another node.
     pub has_connections: bool,
+    /// `true` if the nodes exchange JSON messages or UDP datagrams, which can arrive twice.
+    pub has_datagrams: bool,
     /// The time from a node's `init_ok` until its first timer, for the node whose timer fired
     /// first.
     pub first_timer: Option<Duration>,
@@ -248,7 +250,8 @@ impl JournalReader {
     ) {
         // Count only segments with new data. Handshakes would look like rare messages, and
         // retransmissions like timers.
-        if let Some(segment) = message.segment() {
+        let segment = message.segment();
+        if let Some(segment) = &segment {
             self.traffic.has_connections |= segment.kind == SegmentKind::TcpAccept;
             // If a timer opens a new connection for each exchange, the timer fired when the
             // connection was requested, and not when the data was sent.
@@ -287,6 +290,8 @@ impl JournalReader {
         };
 
         self.traffic.has_peer_traffic = true;
+        self.traffic.has_datagrams |=
+            segment.is_none_or(|segment| segment.kind == SegmentKind::Udp);
         let transmission = Transmission {
             link: [sender, peer],
             time: now,
@@ -372,6 +377,7 @@ mod tests {
         let spec = RunSpec::builder("lin-kv").node_count(2).build();
         let traffic = Traffic::read(&spec, Time::MAX, journal.as_bytes()).unwrap();
         assert!(traffic.has_connections && traffic.has_peer_traffic);
+        assert!(!traffic.has_datagrams);
         assert_eq!(traffic.segments.len(), 1);
     }
 

@@ -101,6 +101,8 @@ pub(super) struct Profile {
     pub has_peer_traffic: bool,
     /// `true` if the nodes have TCP connections to each other.
     pub has_connections: bool,
+    /// `true` if the nodes exchange JSON messages or UDP datagrams, which can arrive twice.
+    pub has_datagrams: bool,
     /// `true` if the nodes are programs, and left their data directories empty.
     pub is_diskless: bool,
     /// The operator actions that the nodes list.
@@ -157,6 +159,7 @@ impl Default for Profile {
             services: BTreeSet::new(),
             has_peer_traffic: false,
             has_connections: false,
+            has_datagrams: false,
             is_diskless: false,
             actions: Vec::new(),
             uses_sockets: false,
@@ -284,6 +287,7 @@ impl Profile {
         self.has_growing_messages = traffic.has_growing_messages();
         self.has_peer_traffic = traffic.has_peer_traffic;
         self.has_connections = traffic.has_connections;
+        self.has_datagrams = traffic.has_datagrams;
     }
 
     /// Adds the types of message that only a run with faults has shown.
@@ -297,6 +301,7 @@ impl Profile {
         self.services.extend(traffic.services.iter().cloned());
         self.has_peer_traffic |= traffic.has_peer_traffic;
         self.has_connections |= traffic.has_connections;
+        self.has_datagrams |= traffic.has_datagrams;
     }
 
     /// Returns the types that are much rarer than the most common one, or that appear only under

@@ -555,7 +555,10 @@ impl<'a> Swarm<'a> {
         // If the user has named the kind, draw it even if it cannot have an effect. The hunt can
         // then report that it had none.
         let is_named = self.given.nemesis.is_some();
+        let uses_only_tcp = self.profile.has_connections && !self.profile.has_datagrams;
         let suits_nodes = match kind {
+            // TCP hides duplicates from the nodes.
+            FaultKind::Duplicate if uses_only_tcp => is_named,
             FaultKind::Duplicate | FaultKind::Reorder => is_named || !self.given.fifo(),
             FaultKind::Reset => is_named || self.profile.has_connections,
             FaultKind::Operator => !self.profile.actions.is_empty(),

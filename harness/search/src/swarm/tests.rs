@@ -87,6 +87,7 @@ fn every_kind_is_reachable_but_some_only_by_name() {
     let profile = &Profile {
         actions: vec![Request::named("compact").unwrap()],
         has_connections: true,
+        has_datagrams: true,
         ..profile(200)
     };
     let given = &program("lin-kv").build();
@@ -265,6 +266,21 @@ fn fifo_rules_out_duplication_and_reordering() {
         assert!(draw.spec.fifo());
         assert!(!draw.kinds.contains(&FaultKind::Duplicate));
         assert!(!draw.kinds.contains(&FaultKind::Reorder));
+    }
+}
+
+#[test]
+fn tcp_rules_out_duplication() {
+    let given = &program("lin-kv").build();
+    for has_datagrams in [false, true] {
+        let profile = &Profile {
+            has_connections: true,
+            has_datagrams,
+            ..profile(200)
+        };
+        let mut draws = (0..100).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
+        let has_duplicates = draws.any(|draw| draw.kinds.contains(&FaultKind::Duplicate));
+        assert_eq!(has_duplicates, has_datagrams);
     }
 }
 

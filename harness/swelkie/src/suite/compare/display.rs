@@ -511,6 +511,23 @@ impl Ranking<'_> {
                 ));
             }
         }
+
+        // Reads stand in for the messages, provided that they can measure every contender.
+        let has_obstacle = |source: LatencySource, obstacle| {
+            nodes
+                .iter()
+                .any(|node| source.obstacles(node).any(|other| other == obstacle))
+        };
+        if has_obstacle(self.source, Obstacle::NoRoutes) {
+            let flag = if has_obstacle(LatencySource::Reads, Obstacle::RareReads) {
+                "--rate"
+            } else {
+                "--time-limit"
+            };
+            table.note(&format!(
+                "to measure latencies by the clients' reads instead, raise {flag}"
+            ));
+        }
     }
 
     /// Returns a warning for each contender that, in every run, was set to sample so many peers
