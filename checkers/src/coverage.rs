@@ -127,7 +127,7 @@ impl Exercised {
     }
 }
 
-/// The completed requests of a run, without those of the progress phase.
+/// The completed requests of a run. Those of the progress phase only set [`Attempts::answered`].
 #[derive(Default)]
 struct Tally {
     by_request: BTreeMap<&'static str, Attempts>,
@@ -143,6 +143,7 @@ struct Tally {
 impl Tally {
     fn new(
         history: &History,
+        probes: &[Operation],
         role_of: impl Fn(&Operation) -> Role,
         requests_of: impl Fn(&Operation) -> Requests,
     ) -> Tally {
@@ -152,6 +153,14 @@ impl Tally {
             let is_completed_request = role != Role::Local && operation.outcome != Outcome::Pending;
             if is_completed_request && operation.phase != Phase::Progress {
                 tally.add(index, operation, role, requests_of(operation));
+            }
+        }
+
+        for probe in probes {
+            for (name, is_answered) in requests_of(probe).answers(probe, role_of(probe)) {
+                if let Some(attempts) = tally.by_request.get_mut(name) {
+                    attempts.answered |= is_answered;
+                }
             }
         }
         tally
@@ -209,14 +218,7 @@ pub fn check(
     role_of: impl Fn(&Operation) -> Role,
     requests_of: impl Fn(&Operation) -> Requests,
 ) -> Verdict {
-    let mut tally = Tally::new(history, &role_of, &requests_of);
-    for probe in probes {
-        for (name, is_answered) in requests_of(probe).answers(probe, role_of(probe)) {
-            if let Some(attempts) = tally.by_request.get_mut(name) {
-                attempts.answered |= is_answered;
-            }
-        }
-    }
+    let tally = Tally::new(history, probes, role_of, requests_of);
 
     let mut verdict = Verdict::valid();
     for (name, attempts) in &tally.by_request {
@@ -236,6 +238,22 @@ pub fn check(
         );
     }
     verdict
+}
+
+/// Returns each kind of request that was sent before the progress phase, and whether it ever got a
+/// meaningful answer. The arguments are those of [`check`].
+#[must_use]
+pub fn served_requests(
+    history: &History,
+    probes: &[Operation],
+    role_of: impl Fn(&Operation) -> Role,
+    requests_of: impl Fn(&Operation) -> Requests,
+) -> BTreeMap<String, bool> {
+    Tally::new(history, probes, role_of, requests_of)
+        .by_request
+        .into_iter()
+        .map(|(name, attempts)| (name.to_owned(), attempts.answered))
+        .collect()
 }
 
 fn tested_nothing(problem: &str, failed: usize, source: Source) -> Anomaly {

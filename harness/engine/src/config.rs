@@ -72,8 +72,11 @@ impl Config {
     /// Returns how long the progress phase waits for a request to succeed. In a simulation, the
     /// phase extends this time if the network is slow or a clock has stepped.
     pub(crate) fn progress_timeout(&self) -> Duration {
-        /// A simulation waits for at least this many recovery timeouts.
+        /// A simulation waits for this many recovery timeouts, in case the cluster is only slow.
         const RECOVERY_TIMEOUTS: u32 = 10;
+        /// The time beyond which that factor does not extend the wait. A long recovery timeout
+        /// allows for slow nodes already: in a regression test, the hunt has multiplied it.
+        const MAX_EXTENDED: Duration = Duration::from_secs(300);
 
         let recovery = self.recovery.timeout;
         if !self.simulated {
@@ -82,7 +85,8 @@ impl Config {
         // Wait for at least twice the time limit, because a node with exponential backoff can pause
         // for about as long as the faults have lasted.
         let longest_backoff = self.time_limit.saturating_mul(2);
-        longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
+        let extended = recovery.saturating_mul(RECOVERY_TIMEOUTS).min(MAX_EXTENDED);
+        recovery.max(extended).max(longest_backoff)
     }
 }
 

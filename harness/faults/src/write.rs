@@ -384,7 +384,9 @@ fn set_reactive_keys(table: &mut FaultTable, reactive: &Reactive, cluster: &Part
     table.optional = reactive.optional.then_some(true);
 
     if let Some(filter) = &reactive.filter {
-        table.pattern = Some(filter.pattern.clone());
+        // Omit an empty pattern if `count` already shows that the fault selects messages.
+        let is_implied = filter.pattern.fields().is_empty() && filter.count.is_some();
+        table.pattern = (!is_implied).then(|| filter.pattern.clone());
         table.skip = (filter.skip > 0).then_some(filter.skip);
         table.count = filter.count.and_then(NonZeroU64::new);
     }

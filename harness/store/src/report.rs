@@ -125,6 +125,11 @@ pub struct Report {
     #[serde(skip)]
     #[doc(hidden)]
     pub last_gossip: LastGossip,
+    /// Each kind of request that the clients sent, and whether the cluster ever served it, if only
+    /// in the progress phase or with a correct error. This field is not stored.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub served_requests: BTreeMap<String, bool>,
     /// The planned faults and their effects.
     #[doc(hidden)]
     pub faults: Vec<FaultRecord>,
@@ -550,6 +555,7 @@ impl Report {
             metrics: Metrics::default(),
             still_sending: false,
             last_gossip: LastGossip::default(),
+            served_requests: BTreeMap::new(),
             faults: Vec::new(),
             ineffective_kinds: BTreeMap::new(),
             milestones: Milestones::default(),

@@ -68,6 +68,7 @@ pub use headline::headline;
 pub use stalls::is_hang;
 pub use violations::Strictness;
 pub use warnings::ineffective_kinds;
+pub use workload::served_requests;
 
 /// The requirements on a run in addition to those of its workload.
 #[derive(Clone, Debug, Default)]

@@ -4,6 +4,8 @@
 //! (availability), that the run exercised the workload at all (coverage), and that the cluster
 //! worked again after the faults (progress).
 
+use std::collections::BTreeMap;
+
 use swelkie_checkers::{
     AnomalyKind, Class, Validity, Verdict, availability, coverage, set_full, stats,
 };
@@ -139,6 +141,24 @@ fn check_coverage(run: &FinishedRun, source: coverage::Source) -> Verdict {
     } else {
         Verdict::valid()
     }
+}
+
+/// Returns each kind of request that the clients sent, and whether the cluster ever served it.
+#[must_use]
+pub fn served_requests(run: &FinishedRun) -> BTreeMap<String, bool> {
+    // The operations of a custom workload have no known roles, but each of them is a request.
+    if !run.workload.schema().is_checked() {
+        let role = coverage::Role::Auxiliary;
+        return coverage::served_requests(&run.history, &[], |_| role, coverage::Requests::single);
+    }
+
+    let probes = run.progress.as_ref().map(|record| &record.operations[..]);
+    coverage::served_requests(
+        &run.history,
+        probes.unwrap_or_default(),
+        |operation| run.workload.role(operation),
+        |operation| run.workload.requests(operation),
+    )
 }
 
 /// Points to `--no-cas` if the node implements everything but `cas`.

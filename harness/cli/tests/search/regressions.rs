@@ -37,6 +37,11 @@ fn finding_fails_until_the_node_is_fixed() {
     let fixed = checkout.run("suite tests/retry.toml --builtin flood-retry");
     assert_eq!(fixed.status, 0, "{fixed}");
     assert!(fixed.stdout.contains("6 of 6 runs"), "{fixed}");
+    assert!(!fixed.stdout.contains("warning"), "{fixed}");
+
+    // The repair has renamed the message that was lost, and now the bug returns.
+    let relapsed = checkout.run("suite tests/retry.toml --builtin flood-retry:retry=1h");
+    assert_eq!(relapsed.status, 1, "{relapsed}");
 }
 
 #[test]
@@ -123,7 +128,7 @@ fn seed_flag_sets_the_base_seed() {
 }
 
 #[test]
-fn suite_warns_if_no_fault_fired() {
+fn unfired_faults_are_a_warning_but_make_a_regression_test_incomplete() {
     const WARNING: &str = "none of the test's faults fired in 2 runs";
 
     for (fault, is_fired) in [
@@ -156,6 +161,13 @@ fn suite_warns_if_no_fault_fired() {
             project.read("junit.xml").contains("faults fired"),
             !is_fired
         );
+
+        let test = project.read("ci.toml");
+        project.write("ci.toml", &format!("{test}\nexpect = 'valid-or-vacuous'"));
+        let suite = project.run("suite ci.toml --junit junit.xml");
+        assert_eq!(suite.status, if is_fired { 0 } else { 2 }, "{suite}");
+        assert_eq!(suite.stdout.contains("help: "), !is_fired, "{suite}");
+        assert_eq!(project.read("junit.xml").contains("<error"), !is_fired);
     }
 }
 
@@ -208,10 +220,104 @@ for line in sys.stdin:
     let run = project.run("suite ci.toml --junit junit.xml --bin python3 -- node.py");
     assert_eq!(run.status, 2, "{run}");
     assert!(
-        run.stdout.contains("no operation succeeded in any run"),
+        run.stdout
+            .contains("no `echo` request succeeded in any run"),
         "{run}"
     );
     assert!(project.read("junit.xml").contains("<error"));
+}
+
+#[test]
+fn correct_error_counts_as_served() {
+    let project = Project::new();
+    let suite = "
+        [[test]]
+        name = 'a'
+        workload = 'lin-kv'
+        builtin = 'lin-kv-proxy'
+        sim = true
+        time-limit = 1
+        expect = 'valid-or-vacuous'
+        faults.operation = [{ at = '0s', node = 'n0', f = 'read', value = '[1,null]' }]
+    ";
+    project.write("ci.toml", suite);
+    let run = project.run("suite ci.toml");
+    assert_eq!(run.status, 0, "{run}");
+}
+
+#[test]
+fn each_kind_of_request_must_be_served_by_the_end_of_the_progress_phase() {
+    let project = Project::new();
+    let node = r#"
+import json, sys
+refusals = int(sys.argv[1])
+for line in sys.stdin:
+    request = json.loads(line)
+    body = {"type": request["body"]["type"] + "_ok"}
+    if body["type"] == "read_ok":
+        body["messages"] = []
+    elif body["type"] == "broadcast_ok" and refusals:
+        refusals -= 1
+        body = {"type": "error", "code": 11}
+    body["in_reply_to"] = request["body"]["msg_id"]
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
+"#;
+    project.write("node.py", node);
+    let suite = "
+        [[test]]
+        name = 'a'
+        workload = 'broadcast'
+        node-count = 1
+        time-limit = '200ms'
+        recovery = '100ms'
+        expect = 'valid-or-vacuous'
+        faults.operation = [{ at = '0s', node = 'n0', f = 'broadcast', value = '1' }]
+    ";
+    project.write("ci.toml", suite);
+
+    let late = project.run("suite ci.toml --bin python3 -- node.py 1");
+    assert_eq!(late.status, 0, "{late}");
+
+    let never = project.run("suite ci.toml --json --bin python3 -- node.py 9999");
+    assert_eq!(never.status, 2, "{never}");
+    assert_eq!(
+        never.json()["tests"][0]["incomplete"],
+        "no `broadcast` request succeeded in any run"
+    );
+}
+
+/// Shrinks a run of `flood` with these `flags` and this `schedule`. Returns its regression test.
+fn regression_test_of(flags: &str, schedule: &str) -> String {
+    let project = Project::new();
+    project.write("faults.toml", schedule);
+    let shrink = project.run(&format!(
+        "test -w broadcast --builtin flood --sim --seed 1 --time-limit 1 --rate 20 --no-report \
+         --faults faults.toml --shrink {flags}"
+    ));
+    project.read(shrink.fact("regression").rsplit(' ').next().unwrap())
+}
+
+#[test]
+fn smaller_cluster_starts_at_n0_unless_the_user_has_named_the_nodes() {
+    let schedule = "fault = [{ kind = 'partition', between = ['n1', 'n2'] }]";
+    for (flags, expected) in [
+        ("--topology line --node-count 3", "node-count = 2"),
+        (
+            "--topology line --nodes n1,n2,n3",
+            r#"nodes = ["n1", "n2"]"#,
+        ),
+    ] {
+        let test = regression_test_of(flags, schedule);
+        assert!(test.contains(expected), "{test}");
+        assert!(!test.contains("match"), "{test}");
+    }
+}
+
+#[test]
+fn fault_is_not_widened_under_a_limit() {
+    let schedule = "fault = [{ kind = 'duplicate', match = { type = 'broadcast' } }]";
+    let test = regression_test_of("--assert net.duplicates<1", schedule);
+    assert!(test.contains(r#"type = "broadcast""#), "{test}");
 }
 
 #[test]

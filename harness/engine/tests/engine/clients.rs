@@ -120,6 +120,20 @@ fn simulation_waits_for_ten_recovery_timeouts_and_then_applies_load() {
 }
 
 #[test]
+fn long_recovery_timeout_is_not_multiplied() {
+    for (recovery, wait) in [(20, 200), (100, 300), (400, 400)] {
+        let mut config = config(3, "");
+        config.recovery.timeout = Duration::from_secs(recovery);
+        let outcome = run(config, |delivery| reject_until(9999, delivery)).outcome;
+
+        // The load follows the wait, and lasts for at most one recovery timeout.
+        let progress = outcome.progress.unwrap();
+        let length = progress.end.since(progress.start).as_secs();
+        assert!((wait..=wait + recovery).contains(&length), "{length}");
+    }
+}
+
+#[test]
 fn live_run_waits_for_one_recovery_timeout() {
     let mut config = config(3, "");
     config.simulated = false;

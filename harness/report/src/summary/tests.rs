@@ -58,6 +58,7 @@ pub(crate) fn valid() -> Report {
         route_doubt: None,
         values: swelkie_checkers::set::Whereabouts::default(),
         last_gossip: swelkie_store::report::LastGossip::default(),
+        served_requests: std::collections::BTreeMap::new(),
         spec: RunSpec {
             nodes: Some((0..5).map(|node| format!("n{node}")).collect()),
             ..RunSpec::builder("broadcast")

@@ -209,6 +209,8 @@ pub struct Shrunk {
     pub minimized: FailingRun,
     /// The specification of the minimized run.
     pub spec: RunSpec,
+    /// The specification of the regression test, which may lack the `match` of some faults.
+    regression_spec: RunSpec,
     /// The path of a self-contained suite file that repeats the minimized run.
     pub regression_test: PathBuf,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
@@ -257,16 +259,15 @@ impl Shrunk {
         }
 
         let minimized = smaller.unwrap_or_else(|| original.clone());
+        let general = shrinker::generalize(&trials, &minimized);
 
-        // Give the regression test the long recovery time. With the short one of the trials, a
-        // corrected node could still fail the test, and shrinking the test again could end with a
+        // Give the results the long recovery time. With the short one of the trials, a corrected
+        // node could still fail the regression test, and shrinking that test again could end with a
         // run whose nodes are only slow.
-        let mut spec = minimized.setup.complete_spec();
-        spec.recovery = trials.long_recovery.or(spec.recovery);
-
         let shrunk = Shrunk {
             cause: trials.cause.to_owned(),
-            spec,
+            spec: trials.patient_spec(&minimized.setup),
+            regression_spec: trials.patient_spec(&general),
             regression_test,
             original,
             minimized,
@@ -283,7 +284,7 @@ impl Shrunk {
     /// If the file cannot be written, the error message contains the text of the test, so that the
     /// result is not lost.
     pub(super) fn save(&self, project: &Path, runner: &dyn Runner) -> io::Result<()> {
-        let text = runner.regression_test(&self.cause, &self.spec, project);
+        let text = runner.regression_test(&self.cause, &self.regression_spec, project);
 
         // Write to a temporary file and rename it. On a full disk, writing in place would destroy
         // the result of an earlier `shrink`.

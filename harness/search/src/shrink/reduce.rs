@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_engine::{FaultRecord, Rate};
-use swelkie_faults::{Action, Fault, ProcessFault, Reference};
+use swelkie_faults::{Action, Fault, Pattern, ProcessFault, Reference};
 use swelkie_network::Latency;
 use swelkie_spec::{Concurrency, Key};
 
@@ -229,6 +229,27 @@ impl Simplification {
             _ => {}
         }
     }
+}
+
+/// Tries, for one fault at a time, to leave out its `match`.
+pub(super) fn match_any_message(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    // If the user has set limits, widen only the faults that have a `count`. The others would
+    // affect more messages than before, so that even a correct node could miss a limit.
+    let has_limits = setup.spec.is_set(Key::Assert) || setup.spec.is_set(Key::Availability);
+
+    let mut candidates = Vec::new();
+    for (index, mut fault) in setup.scheduled_faults().iter().cloned().enumerate() {
+        if let Some(filter) = &mut fault.reactive.filter
+            && filter.pattern != Pattern::default()
+            && (filter.count.is_some() || !has_limits)
+        {
+            filter.pattern = Pattern::default();
+            let mut candidate = setup.clone();
+            candidate.scheduled_faults_mut()[index] = fault;
+            candidates.push(candidate);
+        }
+    }
+    candidates
 }
 
 /// Tries lower rates that still invoke an operation, unless the operations are listed.

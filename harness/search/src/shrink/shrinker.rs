@@ -7,7 +7,7 @@ use swelkie_checkers::AnomalyKind;
 
 use super::messages::{self, Sources};
 use super::setup::{FailingRun, Setup};
-use super::trials::{ATTEMPTS, Goal, Trials};
+use super::trials::{ATTEMPTS, Confirmation, Goal, Trials};
 use super::{reduce, times};
 
 /// The size up to which a run is not worth a [thorough](Effort::THOROUGH) search.
@@ -137,6 +137,21 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
     smallest
 }
 
+/// Returns the setup of the regression test: that of the `minimized` run, without each `match` that
+/// the failure does not need. A `match` helps to explain the failure, but keeps its fault from
+/// firing once a repair has renamed the message.
+pub(super) fn generalize(trials: &Trials, minimized: &FailingRun) -> Setup {
+    let mut general = minimized.clone();
+    let effort = Effort::QUICK;
+    let shrinker = Shrinker { trials, effort };
+    if shrinker.reduce(&mut general, reduce::match_any_message)
+        && matches!(trials.confirm(&general), Confirmation::Confirmed(_))
+    {
+        return general.setup;
+    }
+    minimized.setup.clone()
+}
+
 /// Returns `true` if the `cause` is a missed limit on a statistic of the whole run, such as
 /// availability. The load of such a run must not be shrunk, because even correct nodes could miss
 /// the limit in a few selected operations.
@@ -211,7 +226,14 @@ impl List<'_> {
                 }
                 let mut spec = setup.spec.with_only(nodes)?;
                 spec.spares = (spares > 0).then_some(spares);
-                Some(setup.restricted_to(spec))
+
+                // Close the gap in the usual names, because a repaired program may rely on having
+                // an `n0`. Names that the user has chosen stay as they are.
+                let mut smaller = setup.restricted_to(spec);
+                if setup.spec.nodes.is_none() {
+                    smaller.renumber_nodes();
+                }
+                Some(smaller)
             }
         }
     }

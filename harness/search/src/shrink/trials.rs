@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use swelkie_checkers::stats;
 use swelkie_protocol::{Seed, Time};
+use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 use swelkie_store::{RunError, Watcher};
 
@@ -305,10 +306,16 @@ impl<'a> Trials<'a> {
         self.run_patiently(&failing.setup, &mut watcher)
     }
 
-    /// Executes `setup` with all the time to recover.
-    fn run_patiently(&self, setup: &Setup, watcher: &mut dyn Watcher) -> Confirmation {
+    /// Returns the specification of `setup`, with all the time to recover.
+    pub(super) fn patient_spec(&self, setup: &Setup) -> RunSpec {
         let mut spec = setup.complete_spec();
         spec.recovery = self.long_recovery.or(spec.recovery);
+        spec
+    }
+
+    /// Executes `setup` with all the time to recover.
+    fn run_patiently(&self, setup: &Setup, watcher: &mut dyn Watcher) -> Confirmation {
+        let spec = self.patient_spec(setup);
         let rules = Rules {
             max_events: self.max_events.map(|limit| limit * MAX_RERUN_GROWTH),
             is_shortened: false,

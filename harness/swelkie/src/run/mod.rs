@@ -260,6 +260,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     }
 
     report.assertions = outcome.assertions.outcomes().cloned().collect();
+    report.served_requests = check::served_requests(&outcome);
     report.links = check::links(&outcome);
     report.run.left_topology = check::left_topology(&outcome);
     report.ineffective_kinds = check::ineffective_kinds(&outcome, &resolved.requirements);

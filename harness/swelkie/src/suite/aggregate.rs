@@ -120,6 +120,9 @@ pub(super) fn named_warnings(
             merged.retain_new_defects(&known);
             known.merge(&merged);
             merged.group_lines(directory)
+        } else if test.gap().is_some() {
+            // The verdict already says what the test did not exercise.
+            merged.group_lines(directory)
         } else {
             [weak_pass_warnings(test.runs), merged.group_lines(directory)].concat()
         };
@@ -143,6 +146,13 @@ fn first_run_with_dead_thread<'a>(test: &TestResults<'a>) -> Option<&'a Path> {
     summary.directory.as_deref()
 }
 
+/// Returns `true` if some of `runs` had faults in their schedule, but no fault fired in any run.
+pub(super) fn no_fault_fired(runs: &[RunResult]) -> bool {
+    let summaries = runs.iter().filter_map(RunResult::summary);
+    let activity: Vec<FaultActivity> = summaries.map(|summary| summary.faults).collect();
+    activity.contains(&FaultActivity::NoneFired) && !activity.contains(&FaultActivity::Fired)
+}
+
 /// Returns warnings if a test did not fail, but its `runs` did not exercise what it describes.
 pub(super) fn weak_pass_warnings(runs: &[RunResult]) -> Vec<String> {
     let summaries: Vec<&RunSummary> = runs.iter().filter_map(RunResult::summary).collect();
@@ -152,10 +162,9 @@ pub(super) fn weak_pass_warnings(runs: &[RunResult]) -> Vec<String> {
     let run_count = counted(summaries.len() as u64, "run", "runs");
     let mut warnings = Vec::new();
 
-    let activity: Vec<FaultActivity> = summaries.iter().map(|summary| summary.faults).collect();
-    if activity.contains(&FaultActivity::NoneFired) && !activity.contains(&FaultActivity::Fired) {
+    if no_fault_fired(runs) {
         warnings.push(format!(
-            "none of the test's faults fired in {run_count}, so it passed without them; check that \
+            "none of the test's faults fired in {run_count}, so it ran without them; check that \
              the nodes still do what its triggers wait for"
         ));
     }

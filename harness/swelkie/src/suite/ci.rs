@@ -42,13 +42,10 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
 
     for test in &results.tests {
         let warnings = weak_pass_warnings(test.runs);
-        if warnings.is_empty() {
-            continue;
-        }
-        let (status, headline) = if test.never_succeeded() {
-            (ci::Status::Error, "no operation succeeded in any run")
-        } else {
-            (ci::Status::Passed, "no run failed")
+        let (status, headline) = match test.gap() {
+            Some(gap) => (ci::Status::Error, format!("{gap}; {}", gap.help())),
+            None if warnings.is_empty() => continue,
+            None => (ci::Status::Passed, "no run failed".to_owned()),
         };
 
         let spec = &test.test.spec;
@@ -58,7 +55,7 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
             name: case_name(test.test, "all runs"),
             outcome: ci::CaseOutcome::Aggregate {
                 status,
-                headline: headline.to_owned(),
+                headline,
                 warnings,
             },
             duration: Duration::ZERO,

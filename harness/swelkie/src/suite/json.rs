@@ -16,6 +16,9 @@ pub fn json(results: &Results) -> Value {
     for (index, test) in results.tests.iter().enumerate() {
         let entry = &mut json["tests"][index];
         entry["warnings"] = warnings(test.runs).into();
+        if let Some(gap) = test.gap() {
+            entry["incomplete"] = gap.to_string().into();
+        }
         entry["runs"] = test.runs.iter().map(run_json).collect();
     }
     json

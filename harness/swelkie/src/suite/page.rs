@@ -31,12 +31,19 @@ pub fn create_page_directory(results: &Results, store: &Path) -> io::Result<Path
 
 /// Returns the contents of the page of `results`.
 pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> SuiteSummary<'a> {
+    let mut headline = headline(results);
+    for test in &results.tests {
+        if let Some(gap) = test.gap() {
+            headline += &format!("; {}: {gap}", test.test.name);
+        }
+    }
+
     let table = table.unwrap_or_default();
     let specs = results.tests.iter().map(|test| &test.test.spec);
     SuiteSummary {
         name: results.name,
         exit_status: results.exit_status,
-        headline: headline(results),
+        headline,
         wall: results.wall,
         specs: specs.collect(),
         shard_problems: results

@@ -1,11 +1,14 @@
 //! The results of a suite, grouped by test. Every output format is built from [`Results`].
 
+use std::fmt;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_lab::interval::Proportion;
+use swelkie_report::summary::safe;
 use swelkie_store::ExitStatus;
 
-use super::aggregate::named_warnings;
+use super::aggregate::{named_warnings, no_fault_fired};
 use super::{Counts, RunResult, RunSummary, TestCase, exit_status};
 use crate::shards::ShardProblem;
 
@@ -33,6 +36,38 @@ pub struct TestResults<'a> {
     pub runs: &'a [RunResult],
 }
 
+/// Something that no run of a test has exercised, so that the test is incomplete.
+pub(super) enum Gap<'a> {
+    /// The cluster never served this kind of request.
+    Request(&'a str),
+    /// None of the faults fired.
+    Faults,
+}
+
+impl Gap<'_> {
+    pub(super) fn help(&self) -> &'static str {
+        match self {
+            Gap::Request(_) => {
+                "check your node with `swelkie test`. If it works, this test no longer applies: \
+                 delete it, and run `swelkie hunt` again."
+            }
+            Gap::Faults => {
+                "if your nodes no longer do what the faults wait for, update the faults in the \
+                 test's file. Or delete the test, and run `swelkie hunt` again."
+            }
+        }
+    }
+}
+
+impl fmt::Display for Gap<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            Gap::Request(name) => write!(f, "no `{}` request succeeded in any run", safe(name)),
+            Gap::Faults => f.write_str("none of the test's faults fired in any run"),
+        }
+    }
+}
+
 impl<'a> Results<'a> {
     /// Groups the `runs` that [`run_suite`](super::run_suite) returned for `suite`.
     ///
@@ -54,7 +89,7 @@ impl<'a> Results<'a> {
             .collect();
 
         let mut exit_status = exit_status(runs, signal);
-        if tests.iter().any(TestResults::never_succeeded) {
+        if tests.iter().any(|test| test.gap().is_some()) {
             exit_status = exit_status.max(ExitStatus::Inconclusive);
         }
 
@@ -101,17 +136,25 @@ impl<'a> TestResults<'a> {
         self.runs.iter().filter_map(RunResult::summary)
     }
 
-    /// Returns `true` if the completed runs invoked operations, but none succeeded, and every such
-    /// run was vacuous: it exercised too little for a verdict.
+    /// Returns the reason why the test is incomplete although all its runs have passed, if any.
     ///
-    /// A correct node can have one such run if the run is short. If all runs are like that, the
-    /// cluster is probably dead.
-    pub(super) fn never_succeeded(&self) -> bool {
-        let has_operations = self.summaries().any(|run| run.operations.total > 0);
-        has_operations
-            && self
-                .summaries()
-                .all(|run| run.is_vacuous && run.operations.ok == 0)
+    /// A regression test allows a single run to exercise too little for a verdict. Taken together,
+    /// its runs must still have served each kind of request, and have had one of its faults.
+    pub(super) fn gap(&self) -> Option<Gap<'a>> {
+        if !self.test.expect.allows_vacuous || !self.runs.iter().all(RunResult::passed) {
+            return None;
+        }
+
+        // Take the names only from vacuous runs. A run of a custom workload can be valid although
+        // one kind of request always fails, because only its checker knows the correct errors.
+        let vacuous = self.summaries().filter(|run| run.is_vacuous);
+        for name in vacuous.flat_map(|run| run.served_requests.keys()).unique() {
+            let mut runs = self.summaries();
+            if !runs.any(|run| run.served_requests.get(name) == Some(&true)) {
+                return Some(Gap::Request(name));
+            }
+        }
+        no_fault_fired(self.runs).then_some(Gap::Faults)
     }
 
     /// Returns the first run that failed.

@@ -143,6 +143,8 @@ pub struct RunSummary {
     pub still_sending: bool,
     /// The number of client operations.
     pub operations: OperationCounts,
+    /// The [`Report::served_requests`] if the test allows vacuous runs, and otherwise nothing.
+    pub served_requests: BTreeMap<String, bool>,
     /// The extent to which the run injected its faults.
     pub faults: FaultActivity,
     /// The wall time in seconds.
@@ -236,6 +238,12 @@ impl RunSummary {
         // accepted as vacuous.
         let is_vacuous = mismatch.is_none() && report.validity != test.expect.validity;
 
+        let served_requests = if test.expect.allows_vacuous {
+            report.served_requests.clone()
+        } else {
+            BTreeMap::new()
+        };
+
         let maelstrom_rejections = ViolationReport::rejected_by_maelstrom(&report.violations)
             .into_iter()
             .map(str::to_owned)
@@ -257,6 +265,7 @@ impl RunSummary {
             metrics: tracked_values(&report, test),
             still_sending: report.still_sending,
             operations,
+            served_requests,
             faults: FaultActivity::of(&report.faults),
             wall_s: report.run.wall_s,
             directory: report.run.directory.clone(),

@@ -17,7 +17,7 @@ use swelkie_store::{KeyMetric, MESSAGES_PER_OPERATION};
 
 use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
-use super::{Counts, Results, RunResult, TestResults, group_anomalies};
+use super::{Results, RunResult, TestResults, group_anomalies};
 use crate::plan::ignored_options;
 
 /// The length at which the name of a metric is truncated.
@@ -81,7 +81,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
             name += &format!(" ({remark})");
         }
         // Only the first row of a test has these cells.
-        let mut heading = [name, expected, result(test.counts())];
+        let mut heading = [name, expected, result(test)];
         for score in scores {
             let mut row = Vec::from(std::mem::take(&mut heading));
             row.extend([score.label, score.measured, score.limit]);
@@ -132,7 +132,12 @@ fn lead_with_failure(test: &TestResults, scores: &mut Vec<Score>) {
 }
 
 /// Returns `passed` for a single run, and a text such as `2 passed, 10 FAILED` for several.
-fn result(counts: Counts) -> String {
+fn result(test: &TestResults) -> String {
+    if test.gap().is_some() {
+        return "INCOMPLETE".to_owned();
+    }
+
+    let counts = test.counts();
     let outcomes = [
         (counts.passed, "passed"),
         (counts.failed, "FAILED"),

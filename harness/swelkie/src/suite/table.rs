@@ -105,9 +105,11 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
             "  Every original test that ran has passed. What failed is Swelkie's addition (*).",
         );
     }
-    for test in results.tests.iter().filter(|test| test.never_succeeded()) {
-        let name = short_name(test.test);
-        out.line(&format!("  {name}: no operation succeeded in any run"));
+    for test in &results.tests {
+        if let Some(gap) = test.gap() {
+            out.wrapped(&format!("  {}: {gap}", short_name(test.test)), 4);
+            out.wrapped(&format!("  help: {}", gap.help()), 8);
+        }
     }
     for problem in results.shard_problems {
         out.wrapped(&format!("  {}", safe(&problem.to_string())), 4);

@@ -174,6 +174,7 @@ fn report_round_trips() {
             fault.affected_nodes.clear();
         }
         report.milestones.limit = Time::ZERO;
+        report.served_requests.clear();
         report.last_gossip = swelkie_store::report::LastGossip::default();
         report.run.events = swelkie_engine::EventCount::default();
         format!("{report:#?}")
