@@ -39,6 +39,10 @@ fn finding_fails_until_the_node_is_fixed() {
     assert!(fixed.stdout.contains("6 of 6 runs"), "{fixed}");
     assert!(!fixed.stdout.contains("warning"), "{fixed}");
 
+    // This repair sends nothing until its next round of gossip.
+    let periodic = checkout.run("suite tests/retry.toml --builtin g-set");
+    assert_eq!(periodic.status, 0, "{periodic}");
+
     // The repair has renamed the message that was lost, and now the bug returns.
     let relapsed = checkout.run("suite tests/retry.toml --builtin flood-retry:retry=1h");
     assert_eq!(relapsed.status, 1, "{relapsed}");

@@ -209,7 +209,7 @@ pub struct Shrunk {
     pub minimized: FailingRun,
     /// The specification of the minimized run.
     pub spec: RunSpec,
-    /// The specification of the regression test, which may lack the `match` of some faults.
+    /// The specification of the regression test, which [generalizes](shrinker::generalize) `spec`.
     regression_spec: RunSpec,
     /// The path of a self-contained suite file that repeats the minimized run.
     pub regression_test: PathBuf,

@@ -22,6 +22,10 @@ const VARIATIONS: [Key; 2] = [Key::Explore, Key::DiskLatency];
 /// operations.
 const GENERATOR_OPTIONS: [Key; 3] = [Key::KeyCount, Key::MaxWritesPerKey, Key::MaxTxnLength];
 
+/// The time limit of a regression test whose faults wait for single messages. It allows for a
+/// repaired program that gossips only every few seconds.
+const MESSAGE_WAIT: Duration = Duration::from_secs(10);
+
 /// Rewrites each `corrupt` fault to name the exact damage that it did. Otherwise, each candidate
 /// would choose its damage at random again, from files that the other steps of shrinking have
 /// changed.
@@ -235,7 +239,7 @@ impl Simplification {
 pub(super) fn match_any_message(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     // If the user has set limits, widen only the faults that have a `count`. The others would
     // affect more messages than before, so that even a correct node could miss a limit.
-    let has_limits = setup.spec.is_set(Key::Assert) || setup.spec.is_set(Key::Availability);
+    let has_limits = setup.has_limits();
 
     let mut candidates = Vec::new();
     for (index, mut fault) in setup.scheduled_faults().iter().cloned().enumerate() {
@@ -250,6 +254,25 @@ pub(super) fn match_any_message(FailingRun { setup, .. }: &FailingRun) -> Vec<Se
         }
     }
     candidates
+}
+
+/// Tries a longer time limit if every fault waits for a number of messages. Shrinking ends a run
+/// right after the broken program has sent them, and a repaired one may send them later.
+pub(super) fn wait_for_messages(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let faults = setup.scheduled_faults();
+    let mut filters = faults.iter().map(|fault| fault.reactive.filter.as_ref());
+    let are_counted = filters.all(|filter| filter.is_some_and(|filter| filter.count.is_some()));
+
+    // The added time must be virtual, add no operations, and not count against a limit.
+    let is_harmless = setup.spec.sim() && !setup.operations().is_empty() && !setup.has_limits();
+    let is_short = setup.spec.time_limit() < MESSAGE_WAIT;
+    if faults.is_empty() || !(are_counted && is_harmless && is_short) {
+        return Vec::new();
+    }
+
+    let mut longer = setup.clone();
+    longer.spec.time_limit = Some(MESSAGE_WAIT);
+    vec![longer]
 }
 
 /// Tries lower rates that still invoke an operation, unless the operations are listed.

@@ -10,7 +10,7 @@ use swelkie_faults::{Fault, Participants, ResolvedFaults, ScheduledOperation};
 use swelkie_network::Latency;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
-use swelkie_spec::{InputFile, RunSpec, UsageError};
+use swelkie_spec::{InputFile, Key, RunSpec, UsageError};
 use swelkie_store::report::Report;
 
 use crate::OptionalFault;
@@ -122,6 +122,11 @@ impl Setup {
     pub(super) fn has_latency(&self) -> bool {
         let network = &self.faults.plan.network;
         nonzero_mean(network.latency).is_some() || nonzero_mean(network.client_latency).is_some()
+    }
+
+    /// Returns `true` if the user has set limits on metrics or on availability.
+    pub(super) fn has_limits(&self) -> bool {
+        self.spec.is_set(Key::Assert) || self.spec.is_set(Key::Availability)
     }
 
     /// Returns `true` if the setup has any faults or latency, or lists or ends its operations.
@@ -348,7 +353,7 @@ mod tests {
         let schedule = format!(
             "operation = [{{ at = '1s', node = '{first}', f = 'read' }}]
              fault = [
-                {{ kind = 'loss', from = '{first}', to = '{second}' }},
+                {{ kind = 'hold', from = '{first}', to = '{second}' }},
                 {{ kind = 'operator', request = {{ type = 'remove-node', node = '{third}' }} }},
              ]"
         );

@@ -137,16 +137,17 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
     smallest
 }
 
-/// Returns the setup of the regression test: that of the `minimized` run, without each `match` that
-/// the failure does not need. A `match` helps to explain the failure, but keeps its fault from
-/// firing once a repair has renamed the message.
+/// Returns the setup of the regression test: that of the `minimized` run, with those changes that
+/// keep it failing and help its faults to fire in a repaired program. Such a program may give its
+/// messages other names, or send them later.
 pub(super) fn generalize(trials: &Trials, minimized: &FailingRun) -> Setup {
     let mut general = minimized.clone();
     let effort = Effort::QUICK;
     let shrinker = Shrinker { trials, effort };
-    if shrinker.reduce(&mut general, reduce::match_any_message)
-        && matches!(trials.confirm(&general), Confirmation::Confirmed(_))
-    {
+    let is_wider = shrinker.reduce(&mut general, reduce::match_any_message);
+    let is_longer = shrinker.reduce(&mut general, reduce::wait_for_messages);
+
+    if (is_wider || is_longer) && matches!(trials.confirm(&general), Confirmation::Confirmed(_)) {
         return general.setup;
     }
     minimized.setup.clone()
