@@ -205,12 +205,12 @@ impl Cli {
 
     /// Parses `arguments`, which start with the name of the program.
     fn parse_with(arguments: &[OsString], registry: &Registry) -> Result<Cli, clap::Error> {
-        let mut definition = Cli::definition(registry);
+        let mut definition = maelstrom::adapt(Cli::definition(registry), &arguments[0]);
         let arguments = &with_help_flag(&definition, arguments);
         flags::reject_dashes(&definition, arguments)?;
         let matches = definition
             .try_get_matches_from_mut(arguments)
-            .map_err(|error| flags::suggest_counterpart(error, &definition, arguments))?;
+            .map_err(|error| flags::explain_unknown_argument(error, &definition, arguments))?;
         Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))
     }
 }
@@ -253,8 +253,7 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
     };
 
     terminal::set_color(cli.color);
-    let definition = Cli::definition(&registry);
-    terminal::warn_all(&flags::misdirected(&definition, arguments));
+    let definition = maelstrom::adapt(Cli::definition(&registry), &arguments[0]);
     for warning in flags::overridden(definition, arguments) {
         terminal::warn(&warning);
     }

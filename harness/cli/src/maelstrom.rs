@@ -6,6 +6,7 @@ use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
+use swelkie_spec::Key;
 
 /// A flag of Maelstrom that has no effect.
 struct IgnoredFlag {
@@ -56,6 +57,17 @@ const LOCAL: &str = "nodes run as local processes";
 /// Returns `true` if the binary was invoked as `maelstrom`, for example through a symlink.
 pub(super) fn is_alias(program: &OsStr) -> bool {
     Path::new(program).ends_with("maelstrom")
+}
+
+/// Adapts the `definition` of the command line to the name of the `program`. `maelstrom test` takes
+/// the nodes' arguments without `--`, as Maelstrom does.
+pub(super) fn adapt(definition: Command, program: &OsStr) -> Command {
+    if !is_alias(program) {
+        return definition;
+    }
+    definition.mut_subcommand("test", |test| {
+        test.mut_arg(Key::Args.name(), |arguments| arguments.last(false))
+    })
 }
 
 /// The ignored Maelstrom flags that were passed on the command line.

@@ -10,7 +10,7 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Seek as _, Write as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
@@ -101,6 +101,17 @@ impl Reporter {
             return Ok(reporter);
         }
 
+        // If the user forgets the file's name, `--junit` takes the next word, which may be a suite.
+        if let Some(path) = &reporter.junit
+            && !reporter.is_stream
+            && has_other_contents(path)
+        {
+            bail_usage!(
+                "--junit would overwrite {}, which is not a JUnit report\n\
+                 help: put the name of the report after the option, as in `--junit junit.xml`",
+                path.display()
+            );
+        }
         if let Some(path) = &reporter.summary {
             // `finish` warns if the summary cannot be written.
             reporter.notice = append_notice(path).unwrap_or_default();
@@ -285,6 +296,22 @@ fn is_stream(path: &Path) -> bool {
     is_descriptor
         || own_output(path).is_some()
         || fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+}
+
+/// Returns `true` if `path` is a file that is not empty, and does not start like an XML report.
+fn has_other_contents(path: &Path) -> bool {
+    const EXAMINED_BYTES: u64 = 1024;
+
+    let mut start = Vec::new();
+    match File::open(path).and_then(|file| file.take(EXAMINED_BYTES).read_to_end(&mut start)) {
+        Ok(0) => false,
+        Ok(_) => {
+            let text = String::from_utf8_lossy(&start);
+            let text = text.trim_start_matches('\u{feff}').trim_start();
+            !text.starts_with("<?xml") && !text.starts_with("<testsuite")
+        }
+        Err(_) => path.is_file(),
+    }
 }
 
 /// Returns a duplicate of stdout or stderr, if `path` leads to one of them. Opening `path` again

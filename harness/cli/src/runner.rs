@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
-    self, Ranking, Results, RunResult, Seeds, SuiteKind, SuiteLimits, SuiteState, TestCase, Watcher,
+    self, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits, SuiteState,
+    TestCase, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
@@ -39,8 +40,8 @@ pub(crate) struct Suite {
     /// The name in reports, which includes the shard.
     pub title: String,
     pub tests: Vec<TestCase>,
-    /// The time limit for all tests together.
-    pub budget: Option<Duration>,
+    /// The time limits of the suite files that have one.
+    pub budgets: Vec<SuiteBudget>,
 }
 
 impl Suite {
@@ -66,7 +67,7 @@ impl Suite {
             name: name.to_owned(),
             title,
             tests,
-            budget: None,
+            budgets: Vec::new(),
         }
     }
 
@@ -106,8 +107,12 @@ impl Suite {
             }
             writeln!(text)?;
         }
-        if let Some(budget) = self.budget {
-            writeln!(text, "budget: {}", exact_duration(budget))?;
+        for budget in &self.budgets {
+            let names = self.tests[budget.tests.clone()]
+                .iter()
+                .map(|test| &test.name)
+                .join(", ");
+            writeln!(text, "budget: {} for {names}", exact_duration(budget.limit))?;
         }
         print(&text)?;
         Ok(ExitStatus::Success)
@@ -255,7 +260,7 @@ impl<'a> Runner<'a> {
         let is_shard = self.arguments.shard.is_some();
         let limits = SuiteLimits {
             jobs: self.arguments.jobs(),
-            budget: self.suite.budget,
+            budgets: &self.suite.budgets,
             fail_fast: self.fail_fast,
             reports: self.keep_reports || is_shard || self.reporter.needs_all_cases(),
             stop: &|| self.signals.received(),

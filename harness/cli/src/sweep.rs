@@ -51,10 +51,13 @@ pub(crate) fn run(
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     runner.fail_fast = arguments.test_count.is_some_and(|count| count > 1);
     runner.report_skipped = false;
+    runner.keep_reports = harness.maelstrom_files;
     let runs = runner.run(SuiteKind::Sweep, progress)?;
     link_first_failure(plan.spec().store(), &runs);
 
     let results = runner.results(&runs);
+    let reports = runs.iter().filter_map(RunResult::report);
+    test::print_maelstrom_results(reports, arguments, harness)?;
     runner.publish(&results, suite.page_store(), suite::write_sweep)?;
     for summary in runs.iter().filter_map(RunResult::summary) {
         test::announce_results_file(summary.directory.as_deref(), arguments, harness)?;

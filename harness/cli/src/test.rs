@@ -7,7 +7,7 @@ use swelkie::internal::{Plan, postpone_html};
 use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
-use swelkie_report::export::maelstrom::{results_line, verdict_line};
+use swelkie_report::export::maelstrom::{results_line, results_text, verdict_line};
 use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::store;
 use swelkie_workloads::FinalState;
@@ -95,6 +95,20 @@ fn finish_as_maelstrom(
     Ok(())
 }
 
+/// Under the name `maelstrom`, prints the text of `results.edn` for each of the `reports`.
+pub(crate) fn print_maelstrom_results<'a>(
+    reports: impl IntoIterator<Item = &'a Report>,
+    arguments: &TestArguments,
+    harness: &Harness,
+) -> Result<()> {
+    if harness.maelstrom_files && !arguments.runner.json && !arguments.runner.quiet {
+        for report in reports {
+            print(&format!("{}\n", results_text(report)))?;
+        }
+    }
+    Ok(())
+}
+
 /// Under the name `maelstrom`, prints the path of the `results.edn` in a run's `directory`.
 pub(crate) fn announce_results_file(
     directory: Option<&Path>,
@@ -153,6 +167,7 @@ fn run_once(
     let case = Case::from_report(name, report.clone());
     reporter.add([case.clone()]);
     postpone_html(report, harness);
+    print_maelstrom_results(case.report(), arguments, harness)?;
     print_report(&case, arguments, reporter)?;
     announce_results_file(directory.as_deref(), arguments, harness)?;
     reporter.finish(status);

@@ -301,8 +301,11 @@ fn maelstrom_flags_are_accepted() {
     let missing = error_for("-w echo --bin ./x --nodes-file none");
     assert!(missing.contains("one node name per line"), "{missing}");
 
-    let line = "-w echo --bin ./node serve --time-limit 3 fast -- -x";
-    assert_eq!(options(line).unwrap().args(), words("serve fast -x"));
+    let line = words("./maelstrom test -w echo --bin ./node serve --time-limit 3 fast -- -x");
+    let Command::Test(test) = Cli::parse_with(&line, &Registry::new()).unwrap().command else {
+        panic!("expected `maelstrom test`");
+    };
+    assert_eq!(test.flags.spec.args(), words("serve fast -x"));
 
     let ignored = "test -w echo --username root --password s3cret --ssh-private-key k --no-ssh \
                 --strict-host-key-checking --leave-db-running --logging-json";
@@ -685,7 +688,7 @@ fn overridden_value_causes_a_warning() {
         ("test", "--faults", "a.toml", "b.toml"),
         ("test", "--builtin", "merkle", "flood"),
         ("hunt", "--budget", "1m", "2m"),
-        ("doctor audit", "--seed", "1", "2"),
+        ("doctor audit --bin a", "--seed", "1", "2"),
     ] {
         assert_eq!(
             warnings(&format!("{command} {flag} {first} --sim {flag}={last}")),

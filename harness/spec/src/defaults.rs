@@ -332,24 +332,38 @@ impl RunSpec {
 
     /// Returns the limits on the metrics that the reads of the recovery phase measure.
     fn limits_measured_by_reads(&self) -> Option<MeasuredLimits> {
-        let mut expiries = Vec::new();
-        for assertion in self.parsed_assertions() {
-            let Operand::Time(nanos) = assertion.limit().operand() else {
-                continue;
-            };
-            let limit = Duration::from_nanos(nanos as u64);
-            let name = assertion.name();
-            if matches!(name, "time.recovery" | "time.first-success") {
-                expiries.push(limit);
-            } else if matches!(name.split('.').nth(1), Some("visibility" | "lag")) {
-                // These times count from a write, which can be anywhere in the main phase.
-                expiries.extend([limit.saturating_sub(self.time_limit()), limit]);
-            }
-        }
+        let expiries: Vec<Duration> = self
+            .parsed_assertions()
+            .flat_map(|assertion| self.expiries(&assertion))
+            .collect();
         Some(MeasuredLimits {
             earliest: *expiries.iter().min()?,
             latest: *expiries.iter().max()?,
         })
+    }
+
+    /// Returns `true` if only the repeated reads of the recovery phase can check `assertion`.
+    #[must_use]
+    pub fn needs_repeated_reads(&self, assertion: &Assertion) -> bool {
+        !self.expiries(assertion).is_empty()
+    }
+
+    /// Returns the earliest and the latest time after the main phase at which the limit of
+    /// `assertion` can expire, or nothing if the reads of the recovery phase do not measure it.
+    fn expiries(&self, assertion: &Assertion) -> Vec<Duration> {
+        let Operand::Time(nanos) = assertion.limit().operand() else {
+            return Vec::new();
+        };
+        let limit = Duration::from_nanos(nanos as u64);
+        let name = assertion.name();
+        if matches!(name, "time.recovery" | "time.first-success") {
+            vec![limit]
+        } else if matches!(name.split('.').nth(1), Some("visibility" | "lag")) {
+            // These times count from a write, which can be anywhere in the main phase.
+            vec![limit.saturating_sub(self.time_limit()), limit]
+        } else {
+            Vec::new()
+        }
     }
 
     /// Returns the requirements on availability, all of which must hold.

@@ -279,6 +279,21 @@ pub enum UsageError {
     #[doc(hidden)]
     ProcessOnlyNode(&'static str),
 
+    /// A limit needs repeated reads, but the recovery phase reads only at its end.
+    #[error(
+        "cannot check `{limit}`\n\
+         note: this limit needs reads throughout the recovery\n\
+         note: with `{other}`, the clients read only at the end of the recovery\n\
+         help: run two tests, one with each"
+    )]
+    #[doc(hidden)]
+    LimitNeedsReads {
+        /// The limit on a time that reads measure.
+        limit: String,
+        /// The limit on messages, or the option, that asks for a fixed recovery.
+        other: String,
+    },
+
     /// A profile was requested for a simulation.
     #[error(
         "--trace flame cannot be used with --sim: computation takes no virtual time\n\
@@ -361,6 +376,7 @@ impl UsageError {
                 &[Key::Sim, Key::Bin, Key::Client]
             }
             Self::ProcessOnlyNode(_) | Self::NoNodeProgram(_) => &[Key::Sim, Key::Builtin],
+            Self::LimitNeedsReads { .. } => &[Key::Assert, Key::RecoveryFixed],
             Self::TraceInSimulation => &[Key::Trace, Key::Sim],
             Self::TraceWithoutStore => &[Key::Trace, Key::NoStore],
             Self::RetentionInHunt => &[Key::NoStore, Key::Keep],

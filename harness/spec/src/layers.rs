@@ -2,6 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use swelkie_checkers::assertion::Assertion;
+
 use crate::input::InputFile;
 use crate::options::{Key, RunSpec};
 use crate::values::{Faults, TopologyChoice};
@@ -11,6 +13,8 @@ impl RunSpec {
     /// Returns this specification, with the options that it does not set taken from `defaults`.
     ///
     /// An option also overrides its alternatives. For example, `builtin` overrides a default `bin`.
+    /// Limits and variables [add up](Key::adds_up): each replaces only the defaults for the same
+    /// metric or variable.
     #[must_use]
     pub fn or(&self, defaults: &RunSpec) -> RunSpec {
         let mut defaults = defaults.clone();
@@ -32,7 +36,21 @@ impl RunSpec {
             defaults.store = None;
             defaults.no_store = None;
         }
-        self.clone().fill(defaults)
+
+        let mut spec = self.clone();
+        add_defaults(&mut spec.env, defaults.env.as_deref(), |variable| {
+            variable.name.clone()
+        });
+        add_defaults(&mut spec.assert, defaults.assert.as_deref(), |text| {
+            // A malformed limit has no metric. Planning rejects it.
+            Some(text.parse::<Assertion>().ok()?.name().to_owned())
+        });
+        add_defaults(
+            &mut spec.availability,
+            defaults.availability.as_deref(),
+            |required| required.fraction().is_some(),
+        );
+        spec.fill(defaults)
     }
 
     /// Returns the specification with only the options that are [reproduced](Key::is_reproduced).
@@ -90,6 +108,24 @@ impl RunSpec {
             .chain(&mut self.checker)
             .chain(&mut self.model)
             .chain(&mut self.client)
+    }
+}
+
+/// Prepends to a `list` the `defaults` whose `subject` it does not mention. An empty list stays
+/// empty, so that a test can opt out of the defaults.
+fn add_defaults<T: Clone, S: PartialEq>(
+    list: &mut Option<Vec<T>>,
+    defaults: Option<&[T]>,
+    subject: impl Fn(&T) -> S,
+) {
+    if let (Some(list), Some(defaults)) = (list, defaults)
+        && !list.is_empty()
+    {
+        let replaced: Vec<S> = list.iter().map(&subject).collect();
+        let kept = defaults
+            .iter()
+            .filter(|item| !replaced.contains(&subject(item)));
+        list.splice(..0, kept.cloned());
     }
 }
 

@@ -189,7 +189,7 @@ options! {
     /// run exactly
     Sim("sim") => sim: bool = SWITCH;
 
-    /// Arguments for the node program; put them after -- if they start with a dash
+    /// Arguments for the node program, which follow -- at the end of the command
     Args("args") => args: Vec<OsString> = List(ARGUMENT, Shorthand::None);
 
     /// Run N nodes, named n0, n1, …
@@ -508,6 +508,14 @@ impl Key {
     #[must_use]
     pub fn from_name(name: &str) -> Option<Key> {
         Key::ALL.iter().copied().find(|key| key.name() == name)
+    }
+
+    /// Returns `true` if the values from a suite's defaults, a test and the command line add up.
+    /// For any other option, the last of these replaces the others.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn adds_up(self) -> bool {
+        matches!(self, Key::Assert | Key::Availability | Key::Env)
     }
 
     /// Returns `false` if the option affects only what is printed or kept. Such options are omitted

@@ -4,22 +4,25 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use clap::{ArgGroup, ArgMatches, Args, Command, FromArgMatches};
 use swelkie::internal::Plan;
 use swelkie::{ExitStatus, Harness, Report, RunSpec, Seed};
 use swelkie_protocol::text::{excerpt, grouped};
+use swelkie_spec::Key;
 use swelkie_store::regular_file;
 use swelkie_store::report::WarningKind;
 
-use crate::arguments::TestArguments;
-use crate::{environment, print, terminal};
+use crate::{environment, flags, print, terminal};
 
 /// The text at the end of `swelkie doctor audit --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie doctor audit --bin ./my-node
+  swelkie doctor audit -w echo --bin ./my-node
   swelkie doctor audit -w broadcast --bin ./my_node.py --time-limit 20 --nemesis kill
 
-Exit status: 0 the two runs are identical, 1 they diverge.";
+An audit only compares the two runs. To find out whether they are correct, use `swelkie test`.
+
+Exit status: 0 the two runs are identical, 1 they diverge, 2 they did too little to say.";
 
 /// The names of the store directories of the two runs. They have the same length, because nodes
 /// can see the paths of their data directories.
@@ -42,6 +45,65 @@ const MAX_LINE_LENGTH: usize = 300;
 /// The number of system calls before a divergence in which an opened file is worth mentioning.
 const RECENT_CALLS: usize = 20;
 
+/// The options of a test that an audit does not have. It traces only programs, gives no verdict on
+/// their answers, and keeps no records.
+const OMITTED_OPTIONS: &[Key] = &[
+    Key::Builtin,
+    Key::Assert,
+    Key::Checker,
+    Key::Model,
+    Key::CheckerTimeout,
+    Key::Strict,
+    Key::Store,
+    Key::NoStore,
+    Key::NoReport,
+    Key::NoMessages,
+    Key::Trace,
+    Key::LogStderr,
+    Key::LogNetSend,
+    Key::LogNetRecv,
+    Key::Keep,
+];
+
+/// The arguments of `swelkie doctor audit`.
+#[derive(Debug)]
+pub(crate) struct AuditArguments {
+    spec: RunSpec,
+}
+
+fn options() -> impl Iterator<Item = Key> {
+    Key::ALL
+        .iter()
+        .copied()
+        .filter(|key| !OMITTED_OPTIONS.contains(key))
+}
+
+impl Args for AuditArguments {
+    fn augment_args(command: Command) -> Command {
+        let program = ArgGroup::new("program")
+            .args([Key::Bin.name(), Key::Server.name()])
+            .multiple(true)
+            .required(true);
+        command.args(options().map(flags::flag)).group(program)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        AuditArguments::augment_args(command)
+    }
+}
+
+impl FromArgMatches for AuditArguments {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<AuditArguments, clap::Error> {
+        let spec = flags::parse_spec(matches, options())?;
+        Ok(AuditArguments { spec })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = AuditArguments::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
 /// The logs of one run, with one line per call or message.
 struct Recording {
     report: Report,
@@ -51,41 +113,49 @@ struct Recording {
 }
 
 /// Simulates the same run twice, and compares the nodes' system calls and messages.
-pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitStatus> {
+pub(crate) fn run(arguments: &AuditArguments, harness: &Harness) -> Result<ExitStatus> {
     let spec = audit_spec(arguments);
     environment::warn_about_dropped([&spec], harness);
     let scratch = swelkie_drivers::scratch::create()?;
     let [first_store, second_store] = RUN_NAMES.map(|name| scratch.path().join(name));
     let first = record(&spec, first_store, harness)?;
-    let has_started = first.report.milestones.zero.is_some();
-    if !has_started {
-        let headline = excerpt(&first.report.headline, 200);
-        terminal::warn(&format!(
-            "the nodes failed to start ({headline}), so only startup is compared; run `swelkie test` for details"
-        ));
-    }
     let second = record(&spec, second_store, harness)?;
 
     // Messages are compared only if the system calls agree, which narrows down the cause.
     if report_divergent_calls(&first, &second)? || report_divergent_message(&first, &second)? {
         return Ok(ExitStatus::Failure);
     }
+
+    let successes = first.report.metrics.get("ops.ok");
+    let has_succeeded = successes.is_some_and(|count| count.as_f64() > 0.0);
+    let obstacle = if first.report.milestones.zero.is_none() {
+        Some("the nodes failed to start")
+    } else if spec.has_operations() && !has_succeeded {
+        Some("no operation succeeded")
+    } else {
+        None
+    };
+    if let Some(obstacle) = obstacle {
+        print(&format!(
+            "UNKNOWN: the two runs are identical, but {obstacle}\n\
+             help: to see why, run `swelkie test --sim` with the same options\n"
+        ))?;
+        return Ok(ExitStatus::Inconclusive);
+    }
+
     print(
         "Deterministic: every node made the same system calls and sent the same messages in both runs.\n",
     )?;
     Ok(ExitStatus::Success)
 }
 
-/// Returns the user's options as a simulation, with a seed and a workload if they are missing.
-fn audit_spec(arguments: &TestArguments) -> RunSpec {
-    let mut spec = arguments.flags.spec.clone();
+/// Returns the user's options as a simulation, with a seed if they have none.
+fn audit_spec(arguments: &AuditArguments) -> RunSpec {
+    let mut spec = arguments.spec.clone();
     spec.sim = Some(true);
     spec.no_report = Some(true);
     spec.run_to_end = Some(true);
     spec.seed.get_or_insert(Seed(1));
-    if spec.client.is_none() {
-        spec.workload.get_or_insert_with(|| "echo".to_owned());
-    }
     spec
 }
 

@@ -16,7 +16,7 @@ use swelkie_drivers::traced::{self, CpuLimit, Nondeterminism};
 use swelkie_protocol::text::list;
 use swelkie_store::report::{Determinism, Warning, WarningKind};
 
-use super::arguments::TestArguments;
+use self::audit::AuditArguments;
 use super::{print, terminal};
 
 /// The text at the end of `swelkie doctor --help`.
@@ -92,7 +92,7 @@ pub(crate) struct DoctorArguments {
 enum DoctorCommand {
     /// Run a test twice with the same seed, and report the first difference between the runs
     #[command(after_help = audit::EXAMPLES, args_override_self = true)]
-    Audit(Box<TestArguments>),
+    Audit(Box<AuditArguments>),
 }
 
 /// Runs the requested check. Returns the exit status.

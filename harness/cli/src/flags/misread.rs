@@ -1,19 +1,15 @@
-//! Finds the options on a command line that clap would not recognize as options.
-//!
-//! Any word without a leading hyphen is an argument for the nodes, which usually ignore it. So an
-//! option that has lost its hyphens, or was copied from a page that typesets them as a dash, would
-//! silently change the test. The words after `--` are never examined.
+//! Explains the mistakes on a command line for which clap's own error would not help: a stray word,
+//! an option of another command, and an option that was copied from a page that typesets its
+//! hyphens as a dash. The words after `--` are never examined.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 use swelkie_protocol::text::short;
+use swelkie_report::shell::quote;
+use swelkie_report::summary::safe;
 use swelkie_spec::Key;
-
-/// The options whose names a node's program may well take as a subcommand, as in `server 8080`.
-/// Such a word is not reported as an option that has lost its hyphens.
-const COMMON_SUBCOMMANDS: [Key; 2] = [Key::Server, Key::Store];
 
 /// The options that `swelkie lab` and the other commands spell differently. Each entry has the name
 /// that was typed, the option that the command may have instead, and an example of its value.
@@ -60,24 +56,19 @@ struct Word {
     is_typographic: bool,
     /// The name without the prefix, and with plain hyphens.
     name: String,
-    /// The text after `=`, or after a space that did not separate the words.
-    value: Option<String>,
 }
 
 impl Word {
     fn parse(argument: &OsString) -> Word {
         let raw = argument.to_string_lossy();
         let text = raw.trim_start_matches(is_invisible);
-        let (flag, value) = match text.split_once(|c: char| c == '=' || c.is_whitespace()) {
-            Some((flag, value)) => (flag, Some(value.to_owned())),
-            None => (text, None),
-        };
+        let mut parts = text.split(|c: char| c == '=' || c.is_whitespace());
+        let flag = parts.next().unwrap_or_default();
         let plain = flag.replace(is_typographic_dash, "-");
         Word {
             has_prefix: plain.starts_with('-'),
             is_typographic: plain != flag || text != raw,
             name: plain.trim_start_matches('-').to_owned(),
-            value,
         }
     }
 }
@@ -146,19 +137,31 @@ pub(crate) fn reject_dashes(
     Ok(())
 }
 
-/// Improves an `error` about an option that belongs to another command. clap would suggest an
-/// unrelated option with a similar spelling.
-pub(crate) fn suggest_counterpart(
+/// Improves an `error` about a stray word, or about an option that belongs to another command. For
+/// the latter, clap would suggest an unrelated option with a similar spelling.
+pub(crate) fn explain_unknown_argument(
     error: clap::Error,
     definition: &Command,
     arguments: &[OsString],
 ) -> clap::Error {
-    let name = match error.get(ContextKind::InvalidArg) {
-        Some(flag) if error.kind() == ErrorKind::UnknownArgument => {
-            Word::parse(&flag.to_string().into()).name
-        }
+    let word = match error.get(ContextKind::InvalidArg) {
+        Some(word) if error.kind() == ErrorKind::UnknownArgument => word.to_string(),
         _ => return error,
     };
+
+    if !word.starts_with('-') {
+        let takes_node_arguments = options(definition, arguments)
+            .iter()
+            .any(|option| option.get_id() == Key::Args.name());
+        if !takes_node_arguments {
+            return error;
+        }
+        let help = stray_word_help(word.as_ref());
+        let message = format!("unexpected argument `{}`\n{help}\n", short(&word));
+        return clap::Error::raw(ErrorKind::UnknownArgument, message);
+    }
+
+    let name = Word::parse(&word.into()).name;
     let Some(help) = counterpart(&name, definition, arguments) else {
         return error;
     };
@@ -205,64 +208,13 @@ fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Opti
     })
 }
 
-/// Returns a warning for each argument of the nodes that was probably meant for Swelkie.
-/// `definition` must accept `arguments`.
-pub(crate) fn misdirected(definition: &Command, arguments: &[OsString]) -> Vec<String> {
-    // Let clap find the nodes' arguments, because only clap knows which words are the values of
-    // options.
-    let end = 1 + own_arguments(arguments).len();
-    let Ok(matches) = definition.clone().try_get_matches_from(&arguments[..end]) else {
-        return Vec::new();
-    };
-    let mut matches = &matches;
-    while let Some((_, inner)) = matches.subcommand() {
-        matches = inner;
-    }
-    let Ok(Some(node_arguments)) = matches.try_get_many::<OsString>(Key::Args.name()) else {
-        return Vec::new();
-    };
-
-    let options = options(definition, arguments);
-    let mut warnings = Vec::new();
-    let mut node_arguments = node_arguments.peekable();
-    while let Some(argument) = node_arguments.next() {
-        let word = Word::parse(argument);
-        let next = node_arguments.peek().map(|next| next.to_string_lossy());
-        let value = word.value.as_deref().or(next.as_deref());
-
-        let is_meant = |option: &&Arg| {
-            has_long_name(option, &word.name)
-                && (word.name.contains('-') || value.is_some_and(|value| suits(option, value)))
-        };
-        let question = if word.has_prefix && word.is_typographic {
-            "should its dash be hyphens?".to_owned()
-        } else if options.iter().any(is_meant) {
-            format!("did you mean `--{}`?", word.name)
-        } else {
-            continue;
-        };
-        warnings.push(format!(
-            "`{}` goes to the node; {question} If not, put it after `--`",
-            short(argument.as_encoded_bytes())
-        ));
-    }
-    warnings
-}
-
-/// Returns `true` if `value` looks like a value of `option`. If so, the word before it was probably
-/// meant as that option, although it has no leading hyphens.
-fn suits(option: &Arg, value: &str) -> bool {
-    let mut subcommands = COMMON_SUBCOMMANDS.iter();
-    if subcommands.any(|key| option.get_id() == key.name()) {
-        return false;
-    }
-
-    // A numeric option may also have a unit, as in `100ms` or `2n`.
-    let is_number = value.starts_with(|c: char| c.is_ascii_digit())
-        && (option.is_allow_negative_numbers_set() || value.parse::<f64>().is_ok());
-    let first_item = value.split(',').next().unwrap_or_default();
-    let choices = option.get_possible_values();
-    is_number || choices.iter().any(|each| each.matches(first_item, false))
+/// Returns the two ways to correct a command line on which `word` belongs to no option.
+pub(crate) fn stray_word_help(word: &OsStr) -> String {
+    format!(
+        "help: if it is an argument for your node, end the command with `-- {}`\n\
+         help: if it is a second value, repeat the option, as in `--nemesis kill --nemesis pause`",
+        safe(&quote(word))
+    )
 }
 
 #[cfg(test)]
@@ -280,13 +232,13 @@ mod tests {
         "--color never doctor audit",
     ];
 
-    /// Returns the warnings about a command line, or its error.
-    fn check(line: &str) -> Result<Vec<String>, String> {
+    /// Returns the error of a command line, if it has one.
+    fn check(line: &str) -> Result<(), String> {
         let line = format!("swelkie {line}");
         let arguments: Vec<OsString> = line.split(' ').map(OsString::from).collect();
         let registry = Registry::new();
         Cli::parse_with(&arguments, &registry).map_err(|error| error.to_string())?;
-        Ok(misdirected(&Cli::definition(&registry), &arguments))
+        Ok(())
     }
 
     #[track_caller]
@@ -326,30 +278,25 @@ mod tests {
     }
 
     #[test]
-    fn option_that_goes_to_the_node_causes_a_warning() {
-        for command in COMMANDS {
-            assert_eq!(
-                check(&format!("{command} --bin a node-count 3 --sim -- rate 5")).unwrap(),
-                [
-                    "`node-count` goes to the node; did you mean `--node-count`? If not, put it after `--`"
-                ]
-            );
-        }
-        for words in [
-            "log-stderr",
-            "node–count 3",
-            "rate 0.5",
-            "rate=5",
-            "nodes 3",
-            "latency 100ms",
-            "concurrency 2n",
-            "nemesis partition,kill",
-            "–-nemsis partition",
-            "— node.py",
+    fn stray_word_is_an_error_with_both_corrections() {
+        for command in [
+            "test",
+            "hunt suite.toml",
+            "compare",
+            "doctor audit",
+            "lab threshold",
         ] {
-            let warnings = check(&format!("test --bin a {words}")).unwrap();
-            assert_eq!(warnings.len(), 1, "{words}: {warnings:?}");
+            for (words, stray) in [
+                ("--bin python3 node.py", "node.py"),
+                ("--bin a node-count 3 -- x", "node-count"),
+                ("--bin a --env A B", "B"),
+            ] {
+                let error = check(&format!("{command} {words}")).expect_err(words);
+                assert!(error.contains(&format!("`-- {stray}`")), "{error}");
+                assert!(error.contains("repeat the option"), "{error}");
+            }
         }
+        assert!(!check("serve now").unwrap_err().contains("your node"));
     }
 
     #[test]
@@ -369,27 +316,15 @@ mod tests {
     }
 
     #[test]
-    fn ordinary_arguments_are_accepted_silently() {
+    fn ordinary_arguments_are_accepted() {
         for words in [
-            "server",
-            "server 8080",
-            "store data",
-            "client 127.0.0.1:80",
-            "node echo",
-            "rate",
-            "my-mode 3",
-            "a–b",
             "--store time-limit",
             "--env A=–sim",
             "--wrap=–sim",
             "-- –-nemesis partition node-count 3",
         ] {
-            assert_eq!(
-                check(&format!("test --bin a {words}")),
-                Ok(vec![]),
-                "{words}"
-            );
+            assert_eq!(check(&format!("test --bin a {words}")), Ok(()), "{words}");
         }
-        assert_eq!(check("new node-count"), Ok(vec![]));
+        assert_eq!(check("new node-count"), Ok(()));
     }
 }

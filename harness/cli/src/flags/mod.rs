@@ -18,7 +18,7 @@ use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Key, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
-pub(crate) use misread::{misdirected, reject_dashes, suggest_counterpart};
+pub(crate) use misread::{explain_unknown_argument, reject_dashes, stray_word_help};
 pub(crate) use repetition::overridden;
 
 pub(crate) const STRESS_COUNT: &str = "stress-count";
@@ -56,18 +56,9 @@ impl Args for TestFlags {
 
 impl FromArgMatches for TestFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<TestFlags, clap::Error> {
-        let mut spec = RunSpec::default();
-        for &key in Key::ALL {
-            let texts = given_texts(matches, key);
-            if !texts.is_empty() {
-                spec.parse_option(key, &texts)
-                    .map_err(|error| clap::Error::raw(ErrorKind::ValueValidation, error))?;
-            }
-        }
-
         let builtins = given_texts(matches, Key::Builtin);
         Ok(TestFlags {
-            spec,
+            spec: parse_spec(matches, Key::ALL.iter().copied())?,
             stress: Stress {
                 count: matches
                     .get_one::<usize>(STRESS_COUNT)
@@ -84,6 +75,22 @@ impl FromArgMatches for TestFlags {
     }
 }
 
+/// Parses the options with these `keys`, each of which the command must have as a [`flag`].
+pub(crate) fn parse_spec(
+    matches: &ArgMatches,
+    keys: impl Iterator<Item = Key>,
+) -> Result<RunSpec, clap::Error> {
+    let mut spec = RunSpec::default();
+    for key in keys {
+        let texts = given_texts(matches, key);
+        if !texts.is_empty() {
+            spec.parse_option(key, &texts)
+                .map_err(|error| clap::Error::raw(ErrorKind::ValueValidation, error))?;
+        }
+    }
+    Ok(spec)
+}
+
 /// Returns the values of a flag. The result is empty if the flag was not given.
 fn given_texts(matches: &ArgMatches, key: Key) -> Vec<OsString> {
     let texts = matches.get_many::<OsString>(key.name());
@@ -95,7 +102,7 @@ fn to_name(text: &OsStr) -> String {
 }
 
 /// Builds the command-line argument for the option `key`.
-fn flag(key: Key) -> Arg {
+pub(crate) fn flag(key: Key) -> Arg {
     let plain = Arg::new(key.name()).value_parser(OptionParser(key));
     let flag = match key.form() {
         // Avoid `ArgAction::SetTrue`. It would set an absent switch to `false`, which would
@@ -110,9 +117,10 @@ fn flag(key: Key) -> Arg {
     };
     let flag = help::describe(flag, key);
 
-    // The nodes' arguments are positional, so they get no long name.
+    // Accept the nodes' arguments only after `--`. Most nodes ignore their arguments, so a stray
+    // word, such as `pause` in `--nemesis kill pause`, would silently leave out a part of the test.
     if key == Key::Args {
-        return flag.num_args(1..);
+        return flag.num_args(1..).last(true);
     }
 
     let flag = flag.long(key.name());

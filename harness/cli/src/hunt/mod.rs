@@ -3,6 +3,7 @@
 mod output;
 mod suite;
 
+use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -26,6 +27,7 @@ use swelkie_store::store::ensure_writable;
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
 use crate::flags::{STRESS_COUNT, TestFlags, hide_defaults, list_only};
+use crate::progress::hunt_opening_line;
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, warn_about_page};
 use crate::search::SearchProgress;
@@ -73,6 +75,8 @@ help: pass --sim to see the command that simulates them in a container";
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
 pub(crate) struct HuntArguments {
+    /// A suite file that names the workload and the node
+    suite: Option<PathBuf>,
     /// Limit the total time of the hunt; a bare number means seconds [default: 1m to search, or up
     /// to 10m for slow or live nodes, and then up to 5m to shrink the failures]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
@@ -138,7 +142,10 @@ fn run_and_report(
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
-    let given = suite::resolve(&arguments.flags.spec)?;
+    let given = match &arguments.suite {
+        Some(path) => suite::resolve(path, &arguments.flags.spec)?,
+        None => arguments.flags.spec.clone(),
+    };
     let spec = RunSpec {
         sim: Some(arguments.should_simulate(&given)),
         ..arguments.runner.with_seed(&given)?
@@ -160,6 +167,9 @@ fn run_and_report(
 
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     environment::warn_about_dropped([&spec], harness);
+    if !arguments.runner.quiet {
+        eprintln!("{}", hunt_opening_line(&spec));
+    }
     if cfg!(unoptimized) && !arguments.runner.quiet {
         terminal::note_unoptimized();
         note_shim(&spec);

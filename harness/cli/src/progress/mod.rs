@@ -94,14 +94,28 @@ fn opening_line(spec: &RunSpec) -> String {
         count => format!("{count} nodes"),
     };
     let limit = exact_duration(spec.time_limit());
+    let seed = spec.seed().0;
+    format!(
+        "{}, time limit {limit}, seed {seed}",
+        describe_test(spec, &nodes)
+    )
+}
+
+/// Formats the opening line of a hunt, which varies the number of nodes and the time limit.
+pub(crate) fn hunt_opening_line(spec: &RunSpec) -> String {
+    format!("{}, seed {}", describe_test(spec, "nodes"), spec.seed().0)
+}
+
+/// Returns a description such as `broadcast on 5 nodes of flood, simulated`, in which `nodes` is
+/// `5 nodes`.
+fn describe_test(spec: &RunSpec, nodes: &str) -> String {
     let mode = if spec.sim() { ", simulated" } else { "" };
     let target = excerpt(spec.target(), MAX_NAME_LENGTH);
     let load = match &spec.client {
         Some(program) => excerpt(program.as_os_str().as_encoded_bytes(), MAX_NAME_LENGTH),
         None => excerpt(spec.workload(), MAX_NAME_LENGTH),
     };
-    let seed = spec.seed().0;
-    format!("{load} on {nodes} of {target}{mode}, time limit {limit}, seed {seed}")
+    format!("{load} on {nodes} of {target}{mode}")
 }
 
 /// Formats a status line, such as

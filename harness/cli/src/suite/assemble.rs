@@ -1,21 +1,21 @@
-//! Builds the tests of a suite file. Every test is planned before the first run, so that errors in
-//! options, programs, schedules and assertions are reported immediately.
+//! Builds the tests of one or more suites. Every test is planned before the first run, so that
+//! errors in options, programs, schedules and assertions are reported immediately.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
-use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteFile, SuiteTest, TestCase};
+use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteBudget, SuiteFile, SuiteTest, TestCase};
 use swelkie::{Faults, Harness, Keep, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint, list};
 use swelkie_spec::Key;
 use swelkie_store::NEVER_ANSWERING;
 
-use super::project;
+use super::{SuiteArguments, project};
 use crate::arguments::RunnerArguments;
-use crate::error::{bail_usage, usage_error};
-use crate::flags::TestFlags;
+use crate::error::{bail_usage, error_message, usage_error};
+use crate::flags::{TestFlags, stray_word_help};
 use crate::runner::{Suite, plan_test};
 use crate::terminal;
 
@@ -32,42 +32,165 @@ pub(super) struct LoadedSuite {
 }
 
 enum Origin {
-    File,
-    /// A built-in suite, of which the tests with this prefix are selected.
+    /// A suite file. Among several suites, it has a label that precedes the names of its tests.
+    File { label: Option<String> },
+    /// A built-in suite, of which the tests with any of these prefixes are selected.
     Builtin {
-        prefix: String,
+        text: &'static str,
+        prefixes: Vec<String>,
     },
 }
 
-/// Returns the options of a file, overridden by `flags`.
-///
-/// `--env` replaces only the variables that it names, because a node may depend on the others.
-pub(crate) fn override_with(flags: &RunSpec, written: &RunSpec) -> RunSpec {
-    let mut spec = flags.or(written);
-    if let (Some(given), Some(in_file)) = (&flags.env, &written.env) {
-        let kept = in_file
-            .iter()
-            .filter(|variable| given.iter().all(|other| other.name != variable.name));
-        spec.env = Some(kept.chain(given).cloned().collect());
+/// Reads the files or built-in suites at `paths`.
+pub(super) fn load(paths: &[PathBuf]) -> Result<Vec<LoadedSuite>> {
+    if let [path] = paths {
+        return Ok(vec![LoadedSuite::load(path, None)?]);
     }
-    spec
+
+    // Label each file with its path, because files may have tests of the same name. Leave out the
+    // directory that all files share, so that the names fit into the table of results.
+    let files: Vec<&PathBuf> = paths.iter().filter(|path| path.exists()).collect();
+    let mut suites: Vec<LoadedSuite> = Vec::new();
+    for path in paths.iter().unique() {
+        let label = path
+            .ancestors()
+            .skip(1)
+            .find(|directory| files.iter().all(|file| file.starts_with(directory)))
+            .and_then(|shared| path.strip_prefix(shared).ok())
+            .unwrap_or(path);
+        let suite = LoadedSuite::load(path, Some(label.display().to_string()))
+            .map_err(|error| explain_stray_word(error, path))?;
+        if !suites.iter_mut().any(|earlier| earlier.absorb(&suite)) {
+            suites.push(suite);
+        }
+    }
+    Ok(suites)
+}
+
+/// Adds advice to the `error` from reading `path` as a suite, unless it is named like one.
+/// The word may have been meant for the nodes, as in `--bin python3 node.py`.
+pub(crate) fn explain_stray_word(error: anyhow::Error, path: &Path) -> anyhow::Error {
+    let is_builtin = suite::find_builtin(&path.to_string_lossy()).is_some();
+    if is_builtin || path.extension() == Some("toml".as_ref()) {
+        return error;
+    }
+    usage_error(anyhow!(
+        "{}\nnote: `{}` belongs to no option, so it was read as a suite\n{}",
+        error_message(&error).trim_end(),
+        path.display(),
+        stray_word_help(path.as_os_str())
+    ))
+}
+
+/// Plans the selected tests of all `suites`, and combines them into one suite.
+pub(super) fn assemble(
+    suites: &[LoadedSuite],
+    arguments: &SuiteArguments,
+    harness: &Harness,
+) -> Result<Suite> {
+    let SuiteArguments {
+        only,
+        flags,
+        runner,
+        ..
+    } = arguments;
+    check_selection(suites, only)?;
+    if !runner.quiet {
+        let selected: Vec<&SuiteTest> = suites
+            .iter()
+            .flat_map(|suite| suite.select(only).map(|(_, test)| test))
+            .collect();
+        if flags.spec.seed.is_some() {
+            note_pinned_seeds(&selected);
+        }
+        note_kept_options(&selected, &flags.spec);
+    }
+
+    let mut cases = Vec::new();
+    let mut budgets = Vec::new();
+    let mut random_seed = None;
+    for suite in suites {
+        let first = cases.len();
+        for case in suite.plan(arguments, &mut random_seed, harness)? {
+            cases.push(TestCase {
+                name: suite.full_name(&case.name),
+                needs: case.needs.map(|index| first + index),
+                ..case
+            });
+        }
+
+        let tests = first..cases.len();
+        if let Some(limit) = suite.file.budget
+            && !tests.is_empty()
+        {
+            budgets.push(SuiteBudget { tests, limit });
+        }
+    }
+
+    let name = match arguments.suites.iter().unique().count() {
+        1 => suites[0]
+            .file
+            .name
+            .as_ref()
+            .unwrap_or(&suites[0].default_name),
+        count => &format!("{count} suites"),
+    };
+    Ok(Suite {
+        budgets,
+        ..Suite::new(name, cases, runner)
+    })
+}
+
+/// Checks that each name in `only` selects a test of one of the `suites`.
+fn check_selection(suites: &[LoadedSuite], only: &[String]) -> Result<()> {
+    let tests: Vec<(&LoadedSuite, &SuiteTest)> = suites
+        .iter()
+        .flat_map(|suite| suite.select(&[]).map(move |(_, test)| (suite, test)))
+        .collect();
+    let unknown = only.iter().find(|name| {
+        !tests
+            .iter()
+            .any(|(suite, test)| suite.is_called(test, name))
+    });
+    let Some(unknown) = unknown else {
+        return Ok(());
+    };
+
+    let mut names = tests.iter().map(|(_, test)| test.name.as_str()).unique();
+    let suggestion =
+        closest(unknown, names.clone()).map(|name| format!("; did you mean \"{name}\"?"));
+    bail_usage!(
+        "--only \"{}\": unknown test{} (expected one of: {})",
+        excerpt(unknown, 60),
+        suggestion.unwrap_or_default(),
+        excerpt(names.join(", "), 400)
+    );
 }
 
 impl LoadedSuite {
     /// Reads the file at `path` or, if there is none, the built-in suite with that name.
-    pub(super) fn load(path: &Path) -> Result<LoadedSuite> {
+    fn load(path: &Path, label: Option<String>) -> Result<LoadedSuite> {
         let name = path.display().to_string();
         if !path.exists()
             && let Some((text, prefix)) = suite::find_builtin(&name)
         {
-            let prefix = prefix.to_owned();
-            return LoadedSuite::parse(Source::new(&name, text), name, Origin::Builtin { prefix });
+            let prefixes = vec![prefix.to_owned()];
+            let origin = Origin::Builtin { text, prefixes };
+            let suite = LoadedSuite::parse(Source::new(&name, text), name.clone(), origin)?;
+            if suite.select(&[]).next().is_none() {
+                let originals = suite.file.tests.iter().filter(|test| test.added.is_none());
+                bail_usage!(
+                    "{name}: no test name starts with `{prefix}`; the original tests are:\n  {}",
+                    originals.map(|test| &test.name).join("\n  ")
+                );
+            }
+            return Ok(suite);
         }
 
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         let directory = path.parent().unwrap_or(Path::new(""));
         let source = Source::new(&name, &read(path)?);
-        let mut suite = LoadedSuite::parse(source, stem.into_owned(), Origin::File)?;
+        let mut suite = LoadedSuite::parse(source, stem.into_owned(), Origin::File { label })?;
         suite.file.resolve_paths(directory);
         Ok(suite)
     }
@@ -85,42 +208,49 @@ impl LoadedSuite {
         matches!(self.origin, Origin::Builtin { .. })
     }
 
-    /// Plans the tests that are listed in `only`, or all tests if it is empty.
-    pub(super) fn assemble(
-        &self,
-        only: &[String],
-        flags: &TestFlags,
-        runner: &RunnerArguments,
-        harness: &Harness,
-    ) -> Result<Suite> {
-        let selected = self.select(only)?;
-        if flags.spec.seed.is_some() && !runner.quiet {
-            self.note_pinned_seeds(&selected);
+    /// Selects the tests of `other` too, if both are parts of the same built-in suite. The tests
+    /// that they share then run only once. Returns `false` for any other suite.
+    fn absorb(&mut self, other: &LoadedSuite) -> bool {
+        if let Origin::Builtin { text, prefixes } = &mut self.origin
+            && let Origin::Builtin {
+                text: other_text,
+                prefixes: others,
+            } = &other.origin
+            && text == other_text
+        {
+            prefixes.extend_from_slice(others);
+            return true;
         }
-        if !runner.quiet {
-            self.note_kept_options(&selected, &flags.spec);
-        }
+        false
+    }
 
+    /// Plans the selected tests. All suites without a base seed share the `random_seed`.
+    fn plan(
+        &self,
+        arguments: &SuiteArguments,
+        random_seed: &mut Option<u64>,
+        harness: &Harness,
+    ) -> Result<Vec<TestCase>> {
+        let SuiteArguments {
+            only,
+            flags,
+            runner,
+            ..
+        } = arguments;
         let project_node = match self.origin {
             Origin::Builtin { .. } => Some(project::node(&flags.spec)?),
-            Origin::File => None,
+            Origin::File { .. } => None,
         };
         let overrides = TestFlags {
-            spec: override_with(&flags.spec, &project_node.clone().unwrap_or_default()),
+            spec: flags.spec.or(&project_node.clone().unwrap_or_default()),
             ..flags.clone()
         };
 
-        // All tests share one base seed. If none is given, it is chosen at random when a test first
-        // needs it.
-        let mut base_seed = flags.spec.seed.map(|seed| seed.0).or(self.file.seed);
+        let base_seed = flags.spec.seed.map(|seed| seed.0).or(self.file.seed);
         let mut cases: Vec<TestCase> = Vec::new();
         // The options of each of `cases` as the suite file has them, before any flags apply.
         let mut written: Vec<&RunSpec> = Vec::new();
-        for (index, test_in_file) in self.file.tests.iter().enumerate() {
-            if !selected.contains(&test_in_file.name.as_str()) {
-                continue;
-            }
-
+        for (index, test_in_file) in self.select(only) {
             // Several Gossip Glomers challenges have an identical test. Run it only once, under a
             // joint name.
             if self.is_builtin()
@@ -132,7 +262,7 @@ impl LoadedSuite {
             written.push(&test_in_file.spec);
 
             let mut test = self.apply_flags(test_in_file, &overrides);
-            let seeds = seeds(&test, &mut base_seed, runner)?;
+            let seeds = seeds(&test, base_seed, random_seed, runner)?;
             // With several runs, keep only the records of failed ones by default, or they would
             // fill the disk. A single run keeps its records, as in `swelkie test`.
             if seeds.count() != Some(1) || test.repeat > 1 {
@@ -159,70 +289,44 @@ impl LoadedSuite {
             });
         }
 
-        let name = self.file.name.as_ref().unwrap_or(&self.default_name);
-        Ok(Suite {
-            budget: self.file.budget,
-            ..Suite::new(name, cases, runner)
+        Ok(cases)
+    }
+
+    /// Returns the tests that are listed in `only`, or all tests if it is empty, with their indices.
+    fn select(&self, only: &[String]) -> impl Iterator<Item = (usize, &SuiteTest)> {
+        self.file.tests.iter().enumerate().filter(move |(_, test)| {
+            let is_included = match &self.origin {
+                Origin::File { .. } => true,
+                Origin::Builtin { prefixes, .. } => {
+                    prefixes.iter().any(|prefix| test.name.starts_with(prefix))
+                }
+            };
+            is_included && (only.is_empty() || only.iter().any(|name| self.is_called(test, name)))
         })
     }
 
-    /// Returns the names of the tests to run.
-    fn select(&self, only: &[String]) -> Result<Vec<&str>> {
-        let mut names = self.selectable_names()?;
-        if only.is_empty() {
-            return Ok(names);
+    /// Returns `true` if `name` is that of `test`, either in its suite or in the results.
+    fn is_called(&self, test: &SuiteTest, name: &str) -> bool {
+        if name == test.name || name == self.full_name(&test.name) {
+            return true;
         }
 
-        // Identical tests appear in the results under a joint name, so accept that name, and select
-        // both tests.
-        let mut only = only.to_vec();
-        if self.is_builtin() {
-            for (index, first) in self.file.tests.iter().enumerate() {
-                for second in &self.file.tests[index + 1..] {
-                    let joint = suite::joint_name(&first.name, &second.name);
-                    if first.spec == second.spec && only.contains(&joint) {
-                        only.retain(|name| *name != joint);
-                        only.extend([first.name.clone(), second.name.clone()]);
-                    }
-                }
-            }
-        }
-
-        if let Some(unknown) = only.iter().find(|name| !names.contains(&name.as_str())) {
-            let suggestion = closest(unknown, names.iter().copied())
-                .map(|name| format!("; did you mean \"{name}\"?"));
-            bail_usage!(
-                "--only \"{}\": unknown test{} (expected one of: {})",
-                excerpt(unknown, 60),
-                suggestion.unwrap_or_default(),
-                excerpt(names.join(", "), 400)
-            );
-        }
-
-        names.retain(|name| only.iter().any(|wanted| wanted == name));
-        Ok(names)
+        // Identical tests of a built-in suite appear in the results under a joint name.
+        let identical = self
+            .select(&[])
+            .filter(|(_, other)| other.spec == test.spec);
+        let joint = identical
+            .map(|(_, other)| other.name.clone())
+            .reduce(|first, second| suite::joint_name(&first, &second));
+        self.is_builtin() && joint.as_deref() == Some(name)
     }
 
-    /// Returns the names of the tests that can be selected.
-    ///
-    /// In a suite file, every test can be selected. A built-in suite is loaded with a prefix, which
-    /// limits the selection to the names that start with it.
-    fn selectable_names(&self) -> Result<Vec<&str>> {
-        let all = self.file.tests.iter().map(|test| test.name.as_str());
-        let Origin::Builtin { prefix } = &self.origin else {
-            return Ok(all.collect());
-        };
-
-        let matching: Vec<&str> = all.filter(|name| name.starts_with(prefix)).collect();
-        if matching.is_empty() {
-            let originals = self.file.tests.iter().filter(|test| test.added.is_none());
-            bail_usage!(
-                "{}: no test name starts with `{prefix}`; the original tests are:\n  {}",
-                self.source.name(),
-                originals.map(|test| &test.name).join("\n  ")
-            );
+    /// Returns the name in the results of the test that this suite calls `name`.
+    fn full_name(&self, name: &str) -> String {
+        match &self.origin {
+            Origin::File { label: Some(label) } => format!("{label}: {name}"),
+            _ => name.to_owned(),
         }
-        Ok(matching)
     }
 
     /// Returns the test with its options overridden by the command line.
@@ -232,8 +336,8 @@ impl LoadedSuite {
             // A test that Swelkie has added to a challenge keeps its own options. With another time
             // limit, rate or number of nodes, its faults would no longer expose the intended
             // mistake.
-            Some(_) => override_with(&written.spec, &flags.spec),
-            None => override_with(&flags.spec, &written.spec),
+            Some(_) => written.spec.or(&flags.spec),
+            None => flags.spec.or(&written.spec),
         };
         // Keep the seed that the test sets itself, because a regression test depends on it.
         // `--seed` applies only to the tests that set none.
@@ -259,46 +363,11 @@ impl LoadedSuite {
         test
     }
 
-    /// Says which of the `selected` tests are not affected by `--seed`, if there are any.
-    fn note_pinned_seeds(&self, selected: &[&str]) {
-        let pinned: Vec<String> = self
-            .file
-            .tests
-            .iter()
-            .filter(|test| selected.contains(&test.name.as_str()) && test.pinned_seeds().is_some())
-            .map(|test| format!("`{}`", excerpt(&test.name, 80)))
-            .collect();
-        if !pinned.is_empty() {
-            terminal::note(&format!(
-                "--seed does not change the seeds that tests set themselves: {}",
-                list(&pinned, MAX_NAMED_TESTS)
-            ));
-        }
-    }
-
-    /// Prints a note that names the `flags` which some `selected` test ignores. A test that Swelkie
-    /// has added to a challenge keeps its own options.
-    fn note_kept_options(&self, selected: &[&str], flags: &RunSpec) {
-        let added: Vec<&SuiteTest> = self
-            .file
-            .tests
-            .iter()
-            .filter(|test| test.added.is_some() && selected.contains(&test.name.as_str()))
-            .collect();
-        let kept = Key::ALL
-            .iter()
-            .filter(|&&key| flags.is_set(key) && added.iter().any(|test| test.spec.is_set(key)))
-            .join(", ");
-        if !kept.is_empty() {
-            terminal::note(&format!("added tests (*) keep their own values of {kept}"));
-        }
-    }
-
     /// Formats an `error` from planning the test at `index`, so that it points to the flag or the
     /// key in the file that caused it.
     fn locate(&self, error: &UsageError, index: usize, flags: &TestFlags) -> anyhow::Error {
         let test = &self.file.tests[index];
-        let name = excerpt(&test.name, 80);
+        let name = excerpt(self.full_name(&test.name), 80);
         let faults = flags.spec.faults.as_ref().or(test.spec.faults.as_ref());
         let message = match (error, faults) {
             // An error in a schedule file has a location of its own.
@@ -310,6 +379,11 @@ impl LoadedSuite {
         };
 
         match responsible_flag(error, test, flags) {
+            Some(flag) if flag.adds_up() && test.spec.is_set(flag) => usage_error(anyhow!(
+                "cannot run test `{name}`: {message}\n\
+                 note: {flag} on the command line adds to `{}` in the suite",
+                flag.name()
+            )),
             Some(flag) => usage_error(anyhow!(
                 "cannot run test `{name}`: {message}\n\
                  note: the error is in {flag} on the command line, not in the suite"
@@ -331,6 +405,35 @@ impl LoadedSuite {
         let further_lines = lines.map(str::to_owned);
         let mut text = [diagnostic.to_string()].into_iter().chain(further_lines);
         usage_error(anyhow!(text.join("\n")))
+    }
+}
+
+/// Says which of the `selected` tests are not affected by `--seed`, if there are any.
+fn note_pinned_seeds(selected: &[&SuiteTest]) {
+    let pinned: Vec<String> = selected
+        .iter()
+        .filter(|test| test.pinned_seeds().is_some())
+        .map(|test| format!("`{}`", excerpt(&test.name, 80)))
+        .unique()
+        .collect();
+    if !pinned.is_empty() {
+        terminal::note(&format!(
+            "--seed does not change the seeds that tests set themselves: {}",
+            list(&pinned, MAX_NAMED_TESTS)
+        ));
+    }
+}
+
+/// Prints a note that names the `flags` which do not replace the options of some `selected` test. A
+/// test that Swelkie has added to a challenge keeps its own options.
+fn note_kept_options(selected: &[&SuiteTest], flags: &RunSpec) {
+    let added = selected.iter().filter(|test| test.added.is_some());
+    let kept = Key::ALL
+        .iter()
+        .filter(|&&key| flags.is_set(key) && added.clone().any(|test| test.spec.is_set(key)))
+        .join(", ");
+    if !kept.is_empty() {
+        terminal::note(&format!("added tests (*) keep their own values of {kept}"));
     }
 }
 
@@ -362,12 +465,17 @@ fn read(path: &Path) -> Result<String> {
     })
 }
 
-/// Returns the seeds of a test. If the test needs a `base_seed` and there is none yet, sets it to a
-/// random seed.
-fn seeds(test: &SuiteTest, base_seed: &mut Option<u64>, runner: &RunnerArguments) -> Result<Seeds> {
-    if let Some(seeds) = test.seeds(*base_seed) {
+/// Returns the seeds of a test. Without a `base_seed`, they start at `random_seed`, which is chosen
+/// when a test first needs it.
+fn seeds(
+    test: &SuiteTest,
+    base_seed: Option<u64>,
+    random_seed: &mut Option<u64>,
+    runner: &RunnerArguments,
+) -> Result<Seeds> {
+    if let Some(seeds) = test.seeds(base_seed.or(*random_seed)) {
         return Ok(seeds);
     }
-    *base_seed = Some(runner.random_seed()?);
-    Ok(test.seeds(*base_seed).expect("there is a base seed"))
+    *random_seed = Some(runner.random_seed()?);
+    Ok(test.seeds(*random_seed).expect("there is a base seed"))
 }

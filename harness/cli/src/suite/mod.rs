@@ -1,4 +1,4 @@
-//! `swelkie suite`: runs the tests in a suite file and prints a table of results.
+//! `swelkie suite`: runs the tests of one or more suites, and prints a table of results.
 //!
 //! Exit statuses: 0 all runs as expected, 1 a run was invalid or an expected anomaly did not
 //! occur, 2 unknown or incomplete, 254 invalid suite (nothing was run), 255 internal error, 130
@@ -24,7 +24,7 @@ use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::lacks_race_detector;
 use swelkie_spec::Key;
 
-pub(crate) use assemble::override_with;
+pub(crate) use assemble::explain_stray_word;
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -35,7 +35,8 @@ The Gossip Glomers challenges are built in:
 If you name no node, a challenge tests the one under [defaults] in ./suite.toml.
 
 You can also list your own tests in a TOML file. Its keys are the options in `swelkie test --help`.
-If you pass one of those options on the command line, it overrides the file.
+If you pass one of those options on the command line, it overrides the file. --assert,
+--availability and --env add to the file's limits and variables.
 
   [suite]
   name = \"my node\"
@@ -48,13 +49,13 @@ If you pass one of those options on the command line, it overrides the file.
 
   [[test]]
   name = \"basics\"
+  assert = [\"net.servers.msgs-per-op < 100\"]
 
   [[test]]
   name = \"faults\"
   needs = \"basics\"           # skipped unless that test passes
-  nemesis = [\"partition\", \"kill\"]
+  nemesis = [\"partition\"]
   seeds = \"1..=5\"            # or [1, 7], or a count such as 5, starting at --seed
-  assert = [\"broadcast.stable-latency.p99 < 2s\"]
 
   [[test]]
   name = \"detects lost values\"
@@ -63,6 +64,8 @@ If you pass one of those options on the command line, it overrides the file.
 
 If a test lists its own seeds, --seed does not change them. The other tests start from --seed.
 
+To get one result for several files, name them all, as in `swelkie suite tests/*.toml`.
+
 `swelkie generate schema suite` prints a JSON Schema for editors.
 
 Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 254 invalid suite,
@@ -70,11 +73,11 @@ Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 2
 
 /// The arguments of `swelkie suite`.
 #[derive(Args, Clone, Debug)]
-#[command(mut_args(list_only(&[Key::Bin, Key::Builtin, Key::Sim, Key::Seed])))]
+#[command(mut_args(list_only(&[Key::Bin, Key::Builtin, Key::Sim, Key::Args, Key::Seed])))]
 pub(crate) struct SuiteArguments {
-    /// A Gossip Glomers challenge such as glomers/3d, or your own TOML file
-    #[arg(value_name = "SUITE")]
-    file: PathBuf,
+    /// Gossip Glomers challenges such as glomers/3d, or your own TOML files
+    #[arg(value_name = "SUITE", required = true)]
+    suites: Vec<PathBuf>,
     /// Run only these tests
     #[arg(long, value_name = "TEST", num_args = 1.., value_delimiter = ',')]
     only: Vec<String>,
@@ -100,13 +103,8 @@ fn run_and_report(
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
-    let loaded = LoadedSuite::load(&arguments.file)?;
-    let suite = loaded.assemble(
-        &arguments.only,
-        &arguments.flags,
-        &arguments.runner,
-        harness,
-    )?;
+    let loaded = assemble::load(&arguments.suites)?;
+    let suite = assemble::assemble(&loaded, arguments, harness)?;
     if arguments.runner.dry_run {
         return suite.dry_run();
     }
@@ -117,7 +115,7 @@ fn run_and_report(
     let runs = runner.run(SuiteKind::Suite, progress)?;
 
     let results = runner.results(&runs);
-    let suggests_detector = loaded.is_builtin()
+    let suggests_detector = loaded.iter().all(LoadedSuite::is_builtin)
         && results.exit_status == ExitStatus::Success
         && suite.specs().next().is_some_and(overlooks_races);
     runner.publish(&results, suite.page_store(), |out, results| {

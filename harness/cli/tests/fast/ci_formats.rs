@@ -7,8 +7,8 @@ use roxmltree::{Document, Node};
 use swelkie::NodePath;
 use swelkie_checkers::{Anomaly, Metric, Validity};
 use swelkie_report::ci::{
-    Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, StderrTail,
-    annotations, class_name, escape_json_for_log, job_summary, junit,
+    Attachments, Case, CaseOutcome, Expected, LogSection, Provider, Results, SUMMARY_LIMIT,
+    StderrTail, annotations, class_name, escape_json_for_log, job_summary, junit,
 };
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
@@ -405,6 +405,14 @@ fn job_summary_respects_its_size_limit() {
             );
         }
     }
+}
+
+#[test]
+fn expected_failure_is_not_counted_as_valid() {
+    let mut case = Case::from_report("a", report(&["partition"], 1));
+    case.expected = Expected::Met;
+    let text = job_summary(&results(vec![case]), SUMMARY_LIMIT);
+    assert!(text.contains("\n1 as expected\n"), "{text}");
 }
 
 #[test]

@@ -46,8 +46,8 @@ fn mistyped_options_do_not_reach_the_node_silently() {
     );
 
     let bare = run("node-count 3");
-    assert!(bare.status.success());
-    assert!(text(&bare.stderr).starts_with("warning: `node-count` goes to the node"));
+    assert_eq!(bare.status.code(), Some(254));
+    assert!(text(&bare.stderr).starts_with("error: unexpected argument `node-count`"));
 }
 
 #[test]
@@ -469,7 +469,7 @@ fn aborted_series_prints_no_stale_verdict() {
     let err = text(&output.stderr);
     assert_eq!(status(&output), 254, "{out}{err}");
     assert!(
-        out.starts_with("FAILED: echo: 1 of 3 runs")
+        out.contains("\nFAILED: echo: 1 of 3 runs")
             && out.contains("./node does not exist")
             && !out.contains("Everything"),
         "{out}"
@@ -578,7 +578,7 @@ fn printed_commands_start_swelkie_as_the_user_did() {
         let program = quote(program);
         let summary = shell(&format!("{program} {line}"));
         for label in ["reproduce", "timeline", "example"] {
-            let line = summary.lines().find(|line| line.trim().starts_with(label));
+            let line = summary.lines().rfind(|line| line.trim().starts_with(label));
             let start = line.and_then(|line| Some(&line[line.find(&program)?..]));
             assert_ne!(shell(start.expect(&summary)), "", "{label}: {summary}");
         }

@@ -89,7 +89,7 @@ fn unsupported_operation_leaves_workload_valid() {
 }
 
 #[test]
-fn output_names_the_results_file_of_each_run() {
+fn output_has_and_names_the_results_file_of_each_run() {
     let flags = "-w echo --builtin echo --sim --time-limit 1";
     let directory = maelstrom(flags, 0);
     for (extra, count) in [
@@ -104,6 +104,11 @@ fn output_names_the_results_file_of_each_run() {
             .filter_map(|line| line.strip_prefix("INFO jepsen results - jepsen.store Wrote "))
             .collect();
         assert_eq!(paths.len(), count, "{stdout}");
+        let printed = if extra == "--no-store" { 1 } else { count };
+        assert_eq!(stdout.matches("{:perf").count(), printed, "{stdout}");
+        if let Some(first) = paths.first() {
+            assert!(stdout.starts_with(&fs::read_to_string(first).unwrap()));
+        }
         for path in paths {
             assert!(
                 fs::read_to_string(path)

@@ -15,6 +15,7 @@ mod maelstrom;
 mod new;
 mod propagation;
 mod reports;
+mod requested;
 mod schedules;
 mod serve;
 mod show;

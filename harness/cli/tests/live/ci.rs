@@ -206,7 +206,7 @@ fn runs_and_series_write_junit_files() {
 fn aborted_series_overwrites_junit_with_completed_cases() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("all.xml");
-    fs::write(&file, "stale").unwrap();
+    fs::write(&file, "<testsuites/>").unwrap();
     let series = ["--test-count", "5", "--seed", "1", "--junit", "all.xml"];
     let output = run(directory.path(), &[&SIMULATED, &PARTITIONS, &series], &[]);
     assert_eq!(output.status.code(), Some(1), "{}", describe(&output));
@@ -333,7 +333,7 @@ fn command_that_cannot_start_replaces_an_earlier_result_with_the_reason() {
         "compare -w echo --builtin echo --bin ./missing",
     ] {
         let project = Project::new();
-        project.write("all.xml", "stale");
+        project.write("all.xml", "<testsuites/>");
         assert!(!start_in_ci(&project, line).wait().unwrap().success());
 
         let error = ("error".to_owned(), Some("error".to_owned()));
@@ -381,7 +381,7 @@ fn junit_can_go_to_a_pipe_or_through_a_link() {
     let piped = project.run(&format!("{line} /dev/stdout"));
     Document::parse(&piped.stdout).expect(&piped.stdout);
 
-    project.write("all.xml", "stale");
+    project.write("all.xml", "<testsuites/>");
     std::os::unix::fs::symlink("all.xml", project.path("link.xml")).unwrap();
     project.run(&format!("{line} link.xml"));
     assert_eq!(cases(&project.path("all.xml")).len(), 2);

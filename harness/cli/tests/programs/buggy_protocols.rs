@@ -55,12 +55,13 @@ impl Protocol {
         let arguments = format!(
             "test {workload_flags} --sim --node-count 3 --time-limit 4 --rate 50 --latency 5 \
              --concurrency 8n --seed {seed} --no-store --json \
-             --faults tests/{name}_schedules/{schedule}.toml {variant} --bin"
+             --faults tests/{name}_schedules/{schedule}.toml --bin"
         );
 
         let mut command = program();
         command.args(split_words(&arguments));
         command.arg(example(&format!("buggy_{name}")));
+        command.args(["--", variant]);
         let output = command.output().expect("failed to start swelkie");
         serde_json::from_slice(&output.stdout)
             .unwrap_or_else(|_| panic!("{}", text(&output.stderr)))

@@ -8,7 +8,7 @@ use serde_json::Value;
 use swelkie_testing::test_size;
 
 use crate::common::buggy_raft::{BUGS, CORRECT, PROGRAM, SAFETY_VIOLATIONS};
-use crate::common::{program, split_words, text};
+use crate::common::{program, text};
 
 /// Simulates `variant` under a schedule, and returns the results.
 ///
@@ -24,15 +24,20 @@ fn simulate(variant: &str, schedule: &str, seed: u64) -> Value {
     let arguments = format!(
         "test -w lin-kv --sim --node-count {nodes} --time-limit {seconds} --rate 50 --latency 5 \
          --concurrency 16n --unique-values --rpc-timeout 3 --seed {seed} --no-store --json \
-         --faults tests/raft_schedules/{schedule}.toml {variant} --bin"
+         --faults tests/raft_schedules/{schedule}.toml --bin NODE -- {variant}"
     );
     run(&arguments)
 }
 
-/// Runs `swelkie` with `arguments` and the path of the node, and returns the results.
+/// Runs `swelkie` with `arguments`, in which `NODE` stands for the node's path. Returns the results.
 fn run(arguments: &str) -> Value {
     let mut command = program();
-    command.args(split_words(arguments)).arg(&*PROGRAM);
+    for word in arguments.split(' ') {
+        match word {
+            "NODE" => command.arg(&*PROGRAM),
+            _ => command.arg(word),
+        };
+    }
     let output = command.output().expect("failed to start swelkie");
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
 }
@@ -80,7 +85,7 @@ fn assert_operator_exposes(bug: &str, schedule: &str) {
         run(&format!(
             "test -w lin-kv --sim --node-count 5 --spares 2 --time-limit 2 --rate 50 --latency 5 \
              --concurrency 8n --key-count 1 --unique-values --seed 1 --no-store --json \
-             --faults tests/raft_schedules/{schedule}.toml {variant} --bin"
+             --faults tests/raft_schedules/{schedule}.toml --bin NODE -- {variant}"
         ))
     });
     assert!(violates_safety(&buggy), "{schedule} does not expose {bug}");
@@ -103,7 +108,7 @@ fn operator_exposes_snapshots_without_members() {
 fn simulate_majority(variant: &str, seed: u64) -> Value {
     run(&format!(
         "test -w lin-kv --sim --node-count 3 --time-limit 2 --rate 30 --latency 5 --recovery 1 \
-         --availability majority --seed {seed} --no-store --json {variant} --bin"
+         --availability majority --seed {seed} --no-store --json --bin NODE -- {variant}"
     ))
 }
 
@@ -154,7 +159,7 @@ fn stall_after_corruption_is_a_bug_only_if_a_majority_must_suffice() {
     let validity = |variant: &str, options: &str| {
         let results = run(&format!(
             "test -w lin-kv --sim --node-count 3 --time-limit 2 --rate 30 --latency 5 --recovery 1 \
-             --nemesis corrupt --seed 1 --no-store --json{options} {variant} --bin"
+             --nemesis corrupt --seed 1 --no-store --json{options} --bin NODE -- {variant}"
         ));
         assert_eq!(results["faults"][0]["affected"], 1);
         results["validity"].clone()

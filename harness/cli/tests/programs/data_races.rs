@@ -36,7 +36,7 @@ fn report_that_an_exit_cuts_short_is_an_anomaly() {
 
     let output = stdout(
         directory.path(),
-        "test -w echo --node-count 1 --no-store --bin sh node.sh",
+        "test -w echo --node-count 1 --no-store --bin sh -- node.sh",
     );
     assert!(output.starts_with("INVALID: data-race"), "{output}");
     assert!(output.contains("write at a.go:4\n"), "{output}");
@@ -63,7 +63,7 @@ fn race_with_the_init_of_maelstroms_library_has_advice_and_comes_last() {
 
     let output = stdout(
         directory.path(),
-        "test -w echo --node-count 1 --no-store --bin sh node.sh",
+        "test -w echo --node-count 1 --no-store --bin sh -- node.sh",
     );
     let (own, with_init) = output.split_once("write at node.go:49").expect(&output);
     assert!(own.contains("write at main.go:7"), "{output}");
@@ -98,13 +98,13 @@ fn race_fails_tests_and_is_one_finding_of_a_hunt() {
 
     let options = "-w echo --node-count 2 --time-limit 1 --rate 20 --seed 1 --bin ./node";
     for command in ["test", "test --sim"] {
-        let output = stdout(directory, &format!("{command} {options} unlocked"));
+        let output = stdout(directory, &format!("{command} {options} -- unlocked"));
         assert!(output.starts_with("INVALID: data-race\n"), "{output}");
         let accesses = output.matches(" at data_race.go:24: *requests[kind]++\n");
         assert_eq!(accesses.count(), 2, "{output}");
     }
 
-    let hunt = format!("hunt --stress-count 2 --nemesis pause --json {options} unlocked");
+    let hunt = format!("hunt --stress-count 2 --nemesis pause --json {options} -- unlocked");
     let results: serde_json::Value = serde_json::from_str(&stdout(directory, &hunt)).unwrap();
     let findings = results["findings"].as_array().unwrap();
     assert_eq!(findings.len(), 1, "{results}");

@@ -89,7 +89,7 @@ fn hunt_reports_a_dead_thread() {
     let flags = "hunt -w echo --node-count 1 --time-limit 1 --rate 5 --seed 1 --stress-count 1 --nemesis pause --json --bin";
     let arguments: Vec<&str> = flags
         .split(' ')
-        .chain([node.to_str().unwrap(), "thread"])
+        .chain([node.to_str().unwrap(), "--", "thread"])
         .collect();
     let output = swelkie(directory.path(), &arguments);
     assert_eq!(output.status.code(), Some(1), "{output:?}");

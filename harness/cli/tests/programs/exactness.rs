@@ -55,7 +55,7 @@ fn simulate(swelkie: &mut Command, directory: &Path, arguments: &str) -> Records
 /// Asserts that the node behaves the same with normal and with fast ticks. Returns its log.
 fn assert_ticks_have_no_effect(mode: &str) -> String {
     let directory = build_node();
-    let arguments = format!("--node-count 1 {mode}");
+    let arguments = format!("--node-count 1 -- {mode}");
     let normal = simulate(&mut program(), directory.path(), &arguments);
     let fast = simulate(program().env(FAST_TICKS, "1"), directory.path(), &arguments);
     assert!(normal == fast, "{mode} differs: {}", fast.warnings);
@@ -114,7 +114,11 @@ fn ticks_do_not_end_a_node_that_is_exiting() {
 #[ignore = "slow"]
 fn preemption_is_reported_even_if_the_thread_never_runs_again() {
     let directory = build_node();
-    let records = simulate(&mut program(), directory.path(), "--node-count 1 abandoned");
+    let records = simulate(
+        &mut program(),
+        directory.path(),
+        "--node-count 1 -- abandoned",
+    );
     assert!(records.warnings.contains("without a system call"));
 }
 
@@ -136,7 +140,7 @@ fn count_eofs(logs: &[String]) -> usize {
 fn loop_after_eof_is_cut_short_and_leaves_the_run_exact() {
     let build = build_node();
     let directory = build.path();
-    let exiting = simulate(&mut program(), directory, "--node-count 5 exit");
+    let exiting = simulate(&mut program(), directory, "--node-count 5 -- exit");
 
     for mode in ["reread", "complain", "spin", "assert-early"] {
         let arguments = format!("--node-count 5 -- {mode}");
@@ -265,7 +269,7 @@ fn as_root_an_ordinary_user_gets_the_usual_pipes_or_a_warning() {
 
     let schedule = r#"fault = [{ kind = "kill", targets = "all", at = "300ms", for = "100ms" }]"#;
     fs::write(directory.join("kill.toml"), schedule).unwrap();
-    let arguments = "--node-count 25 --faults kill.toml capacity";
+    let arguments = "--node-count 25 --faults kill.toml -- capacity";
 
     // 4 MiB is the share of one of 16 jobs. It has no room for the pipes of the killed nodes.
     let [alone, crowded, exhausted] = [64, 4, 0]

@@ -302,7 +302,7 @@ fn only_an_exit_before_init_ok_suggests_a_missing_variable() {
         (format!("read a; echo '{reply}'; exec sleep 100"), false),
     ] {
         fs::write(project.path().join("node.sh"), &script).unwrap();
-        let printed = project.expect(1, &format!("{TEST} -w broadcast --bin sh node.sh"));
+        let printed = project.expect(1, &format!("{TEST} -w broadcast --bin sh -- node.sh"));
         let hint = "does not inherit the environment";
         assert_eq!(printed.contains(hint), has_hint, "{script}: {printed}");
     }
@@ -321,14 +321,14 @@ fn every_simulating_command_names_the_dropped_variables_once() {
     };
 
     let warning = "warning: simulated nodes do not inherit TUNED_MS; test with --env TUNED_MS\n";
-    let node = "--node-count 1 --seed 1 --no-report --env PASSED --bin sh node.sh";
+    let node = "--node-count 1 --seed 1 --env PASSED --bin sh -- node.sh";
     for command in [
-        format!("test -w echo --sim --stress-count 2 {node}"),
-        format!("suite glomers/1 --sim {node}"),
-        format!("compare --sim {node}"),
-        format!("hunt -w echo --fail-fast --budget 1 {node}"),
-        format!("doctor audit {node}"),
-        format!("test -w echo --sim --shrink {node}"),
+        format!("test -w echo --sim --stress-count 2 --no-report {node}"),
+        format!("suite glomers/1 --sim --no-report {node}"),
+        format!("compare --sim --no-report {node}"),
+        format!("hunt -w echo --fail-fast --budget 1 --no-report {node}"),
+        format!("doctor audit -w echo {node}"),
+        format!("test -w echo --sim --shrink --no-report {node}"),
         "replay".to_owned(),
         "shrink".to_owned(),
     ] {
@@ -339,7 +339,7 @@ fn every_simulating_command_names_the_dropped_variables_once() {
     project.expect(1, "grep -r -e hunter2 -e 'inherit TUNED_MS' store");
 
     for flags in ["--sim --env TUNED_MS", "--sim --env TUNED_MS=1", ""] {
-        let printed = run(&format!("test -w echo {flags} {node}"));
+        let printed = run(&format!("test -w echo {flags} --no-report {node}"));
         assert!(!printed.contains("simulated nodes do not"), "{printed}");
     }
 }

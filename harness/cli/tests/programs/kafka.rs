@@ -253,7 +253,7 @@ fn unanswered_commits_are_a_lack_of_progress() {
     let node = nodes_directory().join("late_log.py");
     let line = "test -w kafka --sim --node-count 1 --rate 500 --time-limit 1 --seed 1 --no-store";
     let mut arguments: Vec<&str> = line.split(' ').collect();
-    arguments.extend(["--bin", node.to_str().unwrap(), "stops-committing"]);
+    arguments.extend(["--bin", node.to_str().unwrap(), "--", "stops-committing"]);
 
     let stdout = text(&swelkie(directory.path(), &arguments).stdout);
     assert!(
@@ -305,8 +305,8 @@ fn final_polls_suit_ordinary_designs() {
     prepare("logs.go", directory.path());
     // One poll of all logs would time out in the first run, and exceed 64 KiB in the second.
     for flags in [
-        "--time-limit 5 --latency 5 --rpc-timeout 2 entries",
-        "--time-limit 10 --max-writes-per-key 1 leader",
+        "--time-limit 5 --latency 5 --rpc-timeout 2 -- entries",
+        "--time-limit 10 --max-writes-per-key 1 -- leader",
     ] {
         let line = format!(
             "test -w kafka --sim --node-count 2 --concurrency 4n --rate 1000 --seed 1 --strict \

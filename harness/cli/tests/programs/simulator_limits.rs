@@ -58,35 +58,39 @@ fn output_is_charged_per_line() {
 #[ignore = "slow"]
 fn endless_line_advances_time() {
     let excused = ["unresponsive", "no-progress"];
-    assert_verdict("no-newline", Validity::Unknown, &excused);
+    assert_verdict("-- no-newline", Validity::Unknown, &excused);
 }
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn nodes_see_several_cpus() {
-    assert_verdict("second-cpu", Validity::Valid, &[]);
+    assert_verdict("-- second-cpu", Validity::Valid, &[]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn spin_loops_are_released() {
     for mode in ["counter", "syscall", "stat", "alarm", "exchange"] {
-        assert_verdict(mode, Validity::Valid, &[]);
+        assert_verdict(&format!("-- {mode}"), Validity::Valid, &[]);
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn only_busy_waits_limit_the_preemptions() {
-    assert_verdict("polling", Validity::Unknown, &["simulator-limit"]);
-    assert_verdict("computing", Validity::Valid, &[]);
+    assert_verdict("-- polling", Validity::Unknown, &["simulator-limit"]);
+    assert_verdict("-- computing", Validity::Valid, &[]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn opaque_busy_wait_is_unknown() {
     for mode in ["counting", "ioctl", "backoff"] {
-        let report = assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);
+        let report = assert_verdict(
+            &format!("-- {mode}"),
+            Validity::Unknown,
+            &["simulator-limit"],
+        );
         assert!(report_json(&report).contains("stopped after a period of real time"));
     }
 }
@@ -95,7 +99,7 @@ fn opaque_busy_wait_is_unknown() {
 #[ignore = "slow"]
 fn wait_for_a_thread_that_the_explorer_has_suspended_is_no_limit() {
     for (mode, gives_up) in [("spin-lock", false), ("counting-lock", true)] {
-        let report = assert_verdict(&format!("--explore {mode}"), Validity::Valid, &[]);
+        let report = assert_verdict(&format!("--explore -- {mode}"), Validity::Valid, &[]);
         assert_eq!(report_json(&report).contains("--explore gave up"), gives_up);
     }
 }
@@ -104,7 +108,7 @@ fn wait_for_a_thread_that_the_explorer_has_suspended_is_no_limit() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unmodeled_call_is_unknown() {
     let report = assert_verdict(
-        "--nemesis clock fifo",
+        "--nemesis clock -- fifo",
         Validity::Unknown,
         &["simulator-limit"],
     );
@@ -122,7 +126,7 @@ fn unmodeled_call_is_unknown() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unmodeled_call_that_ends_is_not_interrupted() {
-    assert_verdict("semaphore", Validity::Valid, &[]);
+    assert_verdict("-- semaphore", Validity::Valid, &[]);
 }
 
 #[test]
@@ -157,17 +161,17 @@ fn foreign_program_is_a_usage_error() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn wakeup_reduces_the_timeout() {
-    assert_verdict("remaining", Validity::Valid, &[]);
+    assert_verdict("-- remaining", Validity::Valid, &[]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn sigstop_lasts_until_sigcont() {
-    assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
-    assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);
-    assert_verdict("stop-child", Validity::Valid, &[]);
-    assert_verdict("stop-spawner", Validity::Valid, &[]);
-    assert_verdict("--explore stop-spawner", Validity::Valid, &[]);
+    assert_verdict("-- stop", Validity::Invalid, &["unresponsive"]);
+    assert_verdict("--faults pause.toml -- stop", Validity::Valid, &[]);
+    assert_verdict("-- stop-child", Validity::Valid, &[]);
+    assert_verdict("-- stop-spawner", Validity::Valid, &[]);
+    assert_verdict("--explore -- stop-spawner", Validity::Valid, &[]);
 }
 
 #[test]

@@ -39,11 +39,11 @@ fn verdict(workload: &str, node: &str, flags: &str) -> (Option<i32>, String) {
 fn external_stores_fail_on_lost_updates() {
     for workload in WORKLOADS.into_iter().take(test_size(1, WORKLOADS.len())) {
         for (node, valid) in [
-            ("--node-count 1 --bin SCRIPT memory", true),
-            ("--node-count 3 --bin SCRIPT cas", true),
-            ("--node-count 3 --bin SCRIPT blind-write", false),
+            ("--node-count 1 --bin SCRIPT -- memory", true),
+            ("--node-count 3 --bin SCRIPT -- cas", true),
+            ("--node-count 3 --bin SCRIPT -- blind-write", false),
             // Each node has its own database.
-            ("--node-count 2 --bin SCRIPT memory", false),
+            ("--node-count 2 --bin SCRIPT -- memory", false),
         ] {
             let (status, verdict) = verdict(workload, node, "");
             assert_eq!(

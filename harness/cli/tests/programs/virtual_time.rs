@@ -103,8 +103,8 @@ fn run_directory_may_be_in_shared_memory() {
     let line = "test -w echo --sim --node-count 1 --time-limit 1 --no-store --bin";
     let mut command = program();
     command.current_dir(&directory).env("TMPDIR", shared.path());
-    command.args(split_words(line));
-    command.args([env!("CARGO_BIN_EXE_swelkie"), "node", "echo"]);
+    command.args(line.split(' '));
+    command.args([env!("CARGO_BIN_EXE_swelkie"), "--", "node", "echo"]);
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_eq!(shared.path().read_dir().unwrap().count(), 0);
@@ -146,7 +146,7 @@ fn programs_see_a_fixed_machine() {
 #[test]
 #[ignore = "slow"]
 fn traced_node_matches_builtin_at_any_job_count() {
-    let [built_in, serial, parallel] = ["--builtin flood", "--jobs 1 --bin ./s node flood", "--jobs 3 --bin ./s node flood"].map(|flags| {
+    let [built_in, serial, parallel] = ["--builtin flood", "--jobs 1 --bin ./s -- node flood", "--jobs 3 --bin ./s -- node flood"].map(|flags| {
         let directory = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(binary(), directory.path().join("s")).unwrap();
         let line = format!("test -w broadcast --sim --time-limit 3 --latency 20 --no-report --keep all --seed 1 --stress-count 3 {flags}");
@@ -530,6 +530,8 @@ fn audit_finds_state_shared_between_runs() {
         let run = [
             "doctor",
             "audit",
+            "-w",
+            "echo",
             "--node-count",
             "1",
             "--time-limit",
@@ -565,7 +567,7 @@ fn audit_finds_state_shared_between_runs() {
     );
     let (status, printed) = audit("cat");
     assert!(
-        status == Some(0) && printed.contains("Deterministic: "),
+        status == Some(2) && printed.contains("identical, but the nodes failed to start"),
         "{printed}"
     );
 }

@@ -304,7 +304,7 @@ fn damaged_record_is_reported() {
 #[test]
 fn merge_without_shards_is_an_error() {
     let project = Project::new();
-    project.write("junit.xml", "an earlier result");
+    project.write("junit.xml", "<testsuites name='an earlier result'/>");
     let merged = project.run("merge . --junit junit.xml");
     assert_eq!(merged.status, 254, "{merged}");
     assert!(merged.stderr.contains("no shards found in ."), "{merged}");

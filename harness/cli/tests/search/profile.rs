@@ -166,7 +166,7 @@ fn live_profile_measures_the_recovery_time() {
 fn quick_failover_is_noticed() {
     // The election timeout is between 75 and 150 ms.
     let flags = format!(
-        "-w lin-kv --bin {} read-index 0.5",
+        "-w lin-kv --bin {} -- read-index 0.5",
         quote(example("buggy_raft"))
     );
     for seed in 0..3 {
@@ -192,10 +192,10 @@ fn nightly_luck_decides_no_property_of_a_profile() {
     let [raft, paxos, log] =
         ["buggy_raft", "buggy_paxos", "buggy_log"].map(|name| quote(example(name)));
     for (flags, has_failover) in [
-        (format!("-w lin-kv --bin {raft} log-reads"), true),
-        (format!("-w lin-kv --bin {raft} read-index 0.5"), true),
-        (format!("-w lin-kv --bin {paxos} correct"), false),
-        (format!("-w kafka --bin {log} correct"), true),
+        (format!("-w lin-kv --bin {raft} -- log-reads"), true),
+        (format!("-w lin-kv --bin {raft} -- read-index 0.5"), true),
+        (format!("-w lin-kv --bin {paxos} -- correct"), false),
+        (format!("-w kafka --bin {log} -- correct"), true),
         ("-w lin-kv --builtin raft".to_owned(), true),
         ("-w lin-kv --builtin lin-kv-proxy".to_owned(), false),
         ("-w txn-list-append --builtin txn".to_owned(), false),

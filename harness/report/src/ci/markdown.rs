@@ -12,7 +12,7 @@ use swelkie_protocol::text::printable;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::MESSAGES_PER_OPERATION;
 
-use super::{Case, CaseOutcome, Results, Status, truncate_bytes, truncate_chars};
+use super::{Case, CaseOutcome, Expected, Results, Status, truncate_bytes, truncate_chars};
 use crate::summary::{safe, summary};
 
 /// Maximum size of a step summary in bytes. GitHub discards a larger summary entirely.
@@ -139,9 +139,15 @@ fn heading(results: &Results) -> String {
         "⚠️ **Did not finish:** "
     };
 
+    // A run that is expected to fail passes by being invalid.
+    let (passed, failed) = if runs.iter().all(|run| run.expected == Expected::Valid) {
+        ("valid", "invalid")
+    } else {
+        ("as expected", "not as expected")
+    };
     let kinds = [
-        (Status::Passed, "valid"),
-        (Status::Failed, "invalid"),
+        (Status::Passed, passed),
+        (Status::Failed, failed),
         (Status::Error, "without a verdict"),
         (Status::Skipped, "skipped"),
     ];

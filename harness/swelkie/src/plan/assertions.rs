@@ -5,7 +5,8 @@ use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_store::metric_catalog;
 use swelkie_workloads::Workload;
 
-/// Parses the assertions, and checks that `workload` has their metrics.
+/// Parses the assertions, and checks that `workload` has their metrics and that one run can
+/// measure them all.
 pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Assertion>, UsageError> {
     let catalog = metric_catalog(workload);
     let mut assertions = Vec::new();
@@ -18,12 +19,30 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
             .map_err(|error| UsageError::invalid(Key::Assert, error))?;
         assertions.push(assertion);
     }
+
+    if spec.recovery().fixed
+        && spec.has_final_reads()
+        && let Some(limit) = assertions
+            .iter()
+            .find(|each| spec.needs_repeated_reads(each))
+    {
+        let other = match assertions.iter().find(|each| is_traffic(each.name())) {
+            Some(traffic) => traffic.to_string(),
+            None => Key::RecoveryFixed.to_string(),
+        };
+        let limit = limit.to_string();
+        return Err(UsageError::LimitNeedsReads { limit, other });
+    }
     Ok(assertions)
 }
 
 /// Returns `true` if `spec` has an assertion about the messages that the nodes send.
 pub(super) fn limits_traffic(spec: &RunSpec) -> bool {
-    spec.asserts_on(|name| name.starts_with("net.servers.") || name.starts_with("net.all."))
+    spec.asserts_on(is_traffic)
+}
+
+fn is_traffic(metric: &str) -> bool {
+    metric.starts_with("net.servers.") || metric.starts_with("net.all.")
 }
 
 #[cfg(test)]

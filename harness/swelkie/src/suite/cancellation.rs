@@ -7,25 +7,26 @@ use swelkie_protocol::units::exact_duration;
 use super::{SuiteLimits, TestCase};
 
 /// The cancellation state of a suite, shared by all worker threads.
+#[derive(Clone, Copy)]
 pub(crate) struct Cancellation<'a> {
     pub limits: &'a SuiteLimits<'a>,
+    budget: Option<Duration>,
     start: Instant,
 }
 
 impl<'a> Cancellation<'a> {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub(crate) fn start(limits: &'a SuiteLimits<'a>) -> Cancellation<'a> {
+    pub(crate) fn start(limits: &'a SuiteLimits<'a>, budget: Option<Duration>) -> Cancellation<'a> {
         Cancellation {
             limits,
+            budget,
             start: Instant::now(),
         }
     }
 
     /// Returns the suite's budget if it is exhausted.
     fn exhausted_budget(&self) -> Option<Duration> {
-        self.limits
-            .budget
-            .filter(|&budget| self.start.elapsed() >= budget)
+        self.budget.filter(|&budget| self.start.elapsed() >= budget)
     }
 
     /// Returns the reason why the suite must stop, if any.

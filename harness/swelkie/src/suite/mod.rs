@@ -63,7 +63,7 @@ pub use results::{Results, TestResults};
 pub use run_result::{
     FaultActivity, OperationCounts, RunOutcome, RunResult, RunStatus, RunSummary,
 };
-pub use scheduler::{ActiveRun, SuiteLimits, SuiteState, Watcher, run_suite};
+pub use scheduler::{ActiveRun, SuiteBudget, SuiteLimits, SuiteState, Watcher, run_suite};
 pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};

@@ -14,13 +14,18 @@
 //! budget or a signal, the runs in progress are canceled, and every run without a verdict is
 //! reported as skipped with that reason. With `--fail-fast`, the runs in progress finish, but those
 //! that started after the first failed run are reported as skipped.
+//!
+//! If the tests come from several suite files, a file that has a budget shares no wave with the
+//! others, so that their runs cannot use up its time.
 
+use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_engine::Progress;
 
 use super::cancellation::Cancellation;
@@ -35,14 +40,23 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 pub struct SuiteLimits<'a> {
     /// The number of simulations to run in parallel.
     pub jobs: usize,
-    /// The wall-time limit for the entire suite.
-    pub budget: Option<Duration>,
+    /// The wall-time limits of the suite files that have one.
+    pub budgets: &'a [SuiteBudget],
     /// `true` to start no further runs after the first failure.
     pub fail_fast: bool,
     /// `true` to keep the reports of all runs, not only those of failed runs.
     pub reports: bool,
     /// A callback that returns the pending signal, if any. Polled at least every 100 ms.
     pub stop: &'a (dyn Fn() -> Option<i32> + Sync),
+}
+
+/// The wall-time limit for all tests of one suite file together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SuiteBudget {
+    /// The indices of the tests. None of them may depend on a later test.
+    pub tests: Range<usize>,
+    /// The limit, which counts from the start of the first of these tests.
+    pub limit: Duration,
 }
 
 /// The progress of a suite.
@@ -94,12 +108,12 @@ pub fn run_suite(
     limits: &SuiteLimits,
     watcher: &mut dyn Watcher,
 ) -> Vec<RunResult> {
-    let cancellation = Cancellation::start(limits);
     let kept_reports: Vec<AtomicU64> = tests.iter().map(|_| AtomicU64::new(0)).collect();
     let mut scheduler = Scheduler {
         tests,
         limits,
-        cancellation: &cancellation,
+        group: Vec::new(),
+        cancellation: Cancellation::start(limits, None),
         kept_reports: &kept_reports,
         watcher,
         runs: tests.iter().map(|_| None).collect(),
@@ -108,8 +122,14 @@ pub fn run_suite(
         stop_reason: None,
     };
 
-    while let Some(wave) = scheduler.next_wave() {
-        scheduler.run_wave(&wave);
+    let groups = (0..tests.len()).chunk_by(|test| {
+        limits
+            .budgets
+            .iter()
+            .find(|budget| budget.tests.contains(test))
+    });
+    for (budget, group) in &groups {
+        scheduler.run_group(group.collect(), budget.map(|budget| budget.limit));
     }
     scheduler.runs.into_iter().flatten().flatten().collect()
 }
@@ -117,7 +137,9 @@ pub fn run_suite(
 struct Scheduler<'a> {
     tests: &'a [TestCase],
     limits: &'a SuiteLimits<'a>,
-    cancellation: &'a Cancellation<'a>,
+    /// The tests that are being scheduled. They share one budget, or have none.
+    group: Vec<usize>,
+    cancellation: Cancellation<'a>,
     /// The number of full reports kept so far, for each test.
     kept_reports: &'a [AtomicU64],
     watcher: &'a mut dyn Watcher,
@@ -130,6 +152,21 @@ struct Scheduler<'a> {
 }
 
 impl Scheduler<'_> {
+    /// Runs the tests of `group` to completion, or until their `budget` is exhausted.
+    fn run_group(&mut self, group: Vec<usize>, budget: Option<Duration>) {
+        self.group = group;
+        self.cancellation = Cancellation::start(self.limits, budget);
+        // Forget that an earlier group has exhausted its budget. A signal is noticed again.
+        let has_failed_fast = self.limits.fail_fast && self.failed > 0;
+        if !has_failed_fast {
+            self.stop_reason = None;
+        }
+
+        while let Some(wave) = self.next_wave() {
+            self.run_wave(&wave);
+        }
+    }
+
     /// Returns the tests to run next: all simulated tests that are ready, or else one live test.
     /// Marks tests that can no longer run as skipped.
     fn next_wave(&mut self) -> Option<Vec<usize>> {
@@ -171,7 +208,9 @@ impl Scheduler<'_> {
     }
 
     fn pending_tests(&self) -> Vec<usize> {
-        (0..self.tests.len())
+        self.group
+            .iter()
+            .copied()
             .filter(|&test| self.runs[test].is_none())
             .collect()
     }
@@ -221,10 +260,11 @@ impl Scheduler<'_> {
             1
         };
         let queue = Mutex::new(RunQueue::new(self.tests, wave));
+        let cancellation = self.cancellation;
         let worker = Worker {
             tests: self.tests,
             queue: &queue,
-            cancellation: self.cancellation,
+            cancellation: &cancellation,
             kept_reports: self.kept_reports,
         };
 

@@ -26,7 +26,7 @@ fn test_case(name: &str, builtin: &str, seeds: &[u64]) -> TestCase {
 fn limits(jobs: usize) -> SuiteLimits<'static> {
     SuiteLimits {
         jobs,
-        budget: None,
+        budgets: &[],
         fail_fast: false,
         reports: false,
         stop: &|| None,
@@ -335,7 +335,10 @@ fn exhausted_budget_cancels_runs() {
 
     let tests = [long("slow")];
     let limits = SuiteLimits {
-        budget: Some(Duration::from_millis(300)),
+        budgets: &[SuiteBudget {
+            tests: 0..1,
+            limit: Duration::from_millis(300),
+        }],
         ..limits(1)
     };
     let runs = run_suite(&tests, &limits, &mut ());

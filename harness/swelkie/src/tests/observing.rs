@@ -239,10 +239,6 @@ fn pause_does_not_make_a_node_miss_a_limit() {
             "assert = ['g-set.visibility.time-to-all.max < 7s']",
             Validity::Valid,
         ),
-        (
-            "assert = ['time.recovery < 5s']\nrecovery-fixed = true",
-            Validity::Unknown,
-        ),
     ] {
         assert_eq!(simulate::<Late>(options(keys)).validity, validity, "{keys}");
     }

@@ -60,10 +60,16 @@ pub fn results_line(directory: &Path) -> Option<String> {
 /// # Errors
 /// Returns an error if a file cannot be written.
 pub fn write_results(archive: &Archive) -> io::Result<()> {
-    let text = results(&archive.report).pretty();
+    let text = results_text(&archive.report);
     regular_file::write(&archive.directory.join("results.edn"), &text)?;
     let log = text + verdict_line(archive.report.exit_status);
     regular_file::write(&archive.directory.join("jepsen.log"), log)
+}
+
+/// Returns the text of `results.edn`, which Maelstrom also prints.
+#[must_use]
+pub fn results_text(report: &Report) -> String {
+    results(report).pretty()
 }
 
 /// Returns the contents of `results.edn`. Scripts depend on the order of the keys.

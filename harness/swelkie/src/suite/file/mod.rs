@@ -49,7 +49,8 @@ struct Document {
     /// Settings of the suite as a whole.
     #[serde(default)]
     suite: SuiteTable,
-    /// Options for every test that does not set them itself.
+    /// Options for every test. A test adds to `assert`, `availability` and `env`, and overrides the
+    /// other options.
     #[serde(default)]
     #[schemars(extend("propertyNames" = { "not": { "enum": ["name", "needs"] } }))]
     defaults: TestTable,

@@ -1,0 +1,211 @@
+//! A command runs every suite and checks every limit that it was given, or says why it cannot.
+
+use serde_json::Value;
+
+use crate::common::project::Project;
+
+const DEFAULTS: &str = "[defaults]\nworkload = 'broadcast'\nbuiltin = 'flood'\nsim = true\ntime-limit = 1\nrate = 20\n";
+
+/// Returns `"NAME OUTCOME"` for the first run of each test.
+fn outcomes(results: &Value) -> Vec<String> {
+    let tests = results["tests"].as_array().unwrap().iter();
+    tests
+        .map(|test| format!("{} {}", test["name"], test["runs"][0]["outcome"]).replace('"', ""))
+        .collect()
+}
+
+#[test]
+fn several_suites_keep_their_own_paths_and_dependencies() {
+    let project = Project::new();
+    let suite = format!(
+        "{DEFAULTS}faults = 'faults.toml'\n[[test]]\nname = 'a'\n[[test]]\nname = 'b'\nneeds = 'a'"
+    );
+    for (name, loss) in [("calm", 0), ("lossy", 99)] {
+        project.write(&format!("tests/{name}/ci.toml"), &suite);
+        project.write(
+            &format!("tests/{name}/faults.toml"),
+            &format!("network.loss = '{loss}%'"),
+        );
+    }
+    let line = "suite tests/calm/ci.toml tests/lossy/ci.toml --seed 1 --no-report --json";
+
+    let all = project.run(&format!("{line} --junit all.xml"));
+    assert_eq!(all.status, 1, "{all}");
+    assert_eq!(
+        outcomes(&all.json()),
+        [
+            "calm/ci.toml: a passed",
+            "calm/ci.toml: b passed",
+            "lossy/ci.toml: a failed",
+            "lossy/ci.toml: b skipped"
+        ]
+    );
+    assert_eq!(project.read("all.xml").matches("<testsuite ").count(), 4);
+
+    for (name, count) in [("a", 2), ("calm/ci.toml: b", 1)] {
+        let selected = project.run(&format!("{line} --only '{name}'"));
+        assert_eq!(outcomes(&selected.json()).len(), count, "{name}");
+    }
+
+    project.write(
+        "typo.toml",
+        "[[test]]\nname = 'a'\nworkload = 'echo'\nbin = './missing'",
+    );
+    assert_eq!(
+        project
+            .run(&format!("{line} --store unused typo.toml"))
+            .status,
+        254
+    );
+    assert!(!project.path("unused").exists());
+}
+
+#[test]
+fn budget_stops_only_its_own_suite_but_fail_fast_stops_all() {
+    let project = Project::new();
+    let suite = format!("{DEFAULTS}[[test]]\nname = 'a'\n");
+    project.write("plain.toml", &suite);
+    project.write("late.toml", &format!("{suite}[suite]\nbudget = '1ns'"));
+    project.write(
+        "bad.toml",
+        &format!("{suite}assert = 'ops.ok < 1'\n[suite]\nbudget = '1h'"),
+    );
+
+    for (first, expected) in [
+        (
+            "late.toml",
+            ["late.toml: a skipped", "plain.toml: a passed"],
+        ),
+        ("bad.toml", ["bad.toml: a failed", "plain.toml: a skipped"]),
+    ] {
+        let run = project.run(&format!(
+            "suite {first} plain.toml --fail-fast --seed 1 --no-store --json"
+        ));
+        assert_eq!(outcomes(&run.json()), expected);
+    }
+}
+
+#[test]
+fn challenges_run_a_shared_test_once() {
+    let plan = Project::new().run("suite glomers/3d glomers/3e --builtin hub --dry-run");
+    for name in [
+        "3d efficient:",
+        "3e more efficient:",
+        "long partition: expected",
+    ] {
+        assert_eq!(plan.stdout.matches(name).count(), 1, "{name}: {plan}");
+    }
+}
+
+#[test]
+fn stray_word_that_is_read_as_a_suite_gets_advice() {
+    let project = Project::new();
+    project.write("node.py", "import sys\n");
+    for command in ["suite glomers/1", "hunt -w echo"] {
+        for (flags, word) in [("--bin python3", "node.py"), ("--nemesis kill", "pause")] {
+            let run = project.run(&format!("{command} {flags} {word}"));
+            assert_eq!(run.status, 254, "{run}");
+            assert!(run.stderr.contains(&format!("`-- {word}`")), "{run}");
+        }
+    }
+}
+
+#[test]
+fn limits_and_variables_add_up() {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        "[suite]\nbudget = '1ns'\n\
+         [defaults]\nworkload = 'echo'\nbin = 'false'\nenv = ['A=1', 'B=1']\n\
+         availability = 'total'\nassert = ['ops.ok>1', 'ops.info<1', 'ops.latency.p50<1s']\n\
+         [[test]]\nname = 'more'\nenv = ['B=2']\nassert = ['ops.ok>2', 'ops.ok<9']\n\
+         [[test]]\nname = 'none'\nenv = []\nassert = []",
+    );
+    let line = "suite ci.toml --json --assert ops.latency.median<2s --availability majority";
+    let results = project.run(line).json();
+
+    let more = results["tests"][0]["runs"][0]["command"].as_str().unwrap();
+    let expected = "--env A=1 --env B=2 --availability total --availability majority \
+                    --assert 'ops.info<1' --assert 'ops.ok>2' --assert 'ops.ok<9' \
+                    --assert 'ops.latency.median<2s' --seed";
+    assert!(more.contains(expected), "{more}");
+    let none = results["tests"][1]["runs"][0]["command"].as_str().unwrap();
+    assert!(
+        !none.contains("--env") && !none.contains("ops.ok"),
+        "{none}"
+    );
+}
+
+#[test]
+fn limit_that_needs_reads_conflicts_with_a_fixed_recovery() {
+    let project = Project::new();
+    for (workload, limit, status) in [
+        ("broadcast", "broadcast.visibility.time-to-all.max<3s", 254),
+        ("broadcast", "time.recovery<3s", 254),
+        ("broadcast", "time.first-success<3s", 254),
+        ("kafka", "kafka.lag.max<3s", 254),
+        ("broadcast", "broadcast.stable-latency.max<3s", 0),
+        ("lin-kv", "time.first-success<3s", 0),
+    ] {
+        for (flag, other) in [("--assert", "net.servers.msgs<9"), ("", "--recovery-fixed")] {
+            let run = project.run(&format!(
+                "test -w {workload} --bin cat --dry-run --assert {limit} {flag} {other}"
+            ));
+            assert_eq!(run.status, status, "{run}");
+            assert!(
+                status == 0 || (run.stderr.contains(limit) && run.stderr.contains(other)),
+                "{run}"
+            );
+        }
+    }
+}
+
+#[test]
+fn junit_does_not_replace_another_kind_of_file() {
+    let project = Project::new();
+    project.write("ci.toml", DEFAULTS);
+    for command in ["hunt", "suite other.toml", "merge"] {
+        let run = project.run(&format!("{command} --junit ci.toml"));
+        assert!(run.stderr.contains("would overwrite ci.toml"), "{run}");
+        assert_eq!(project.read("ci.toml"), DEFAULTS);
+    }
+
+    project.write("empty", "");
+    project.run("hunt --junit empty");
+    assert!(project.read("empty").starts_with("<?xml"));
+}
+
+#[test]
+fn hunt_names_the_workload_and_the_node() {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        "[[test]]\nname = 'a'\nworkload = 'echo'\nbuiltin = 'echo'",
+    );
+    let run = project.run("hunt ci.toml --seed 1 --stress-count 1 --shard 99/99");
+    assert!(
+        run.stderr
+            .starts_with("echo on nodes of echo, simulated, seed 1\n"),
+        "{run}"
+    );
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn audit_passes_only_if_the_requested_workload_ran() {
+    let project = Project::new();
+    project.write_node("node", "echo");
+    for (flags, status) in [
+        ("-w echo", 0),
+        ("-w none", 0),
+        ("-w unique-ids", 2),
+        ("", 254),
+        ("-w echo --junit junit.xml", 254),
+        ("-w echo --no-store", 254),
+    ] {
+        let run = project.run(&format!(
+            "doctor audit --bin ./node --node-count 1 --time-limit 1 {flags}"
+        ));
+        assert_eq!(run.status, status, "{flags}: {run}");
+    }
+}
