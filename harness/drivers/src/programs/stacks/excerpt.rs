@@ -13,8 +13,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use regex_lite::Captures;
 use swelkie_protocol::text::{self, counted};
 use swelkie_store::regular_file;
 
@@ -167,14 +168,27 @@ fn group<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Vec<Group<'a>> {
 /// Reads the line of source code that a frame is executing. In Python, this is the only way to see
 /// that the thread is taking a lock.
 pub(in crate::programs) fn source_line(frame: &Frame) -> Option<String> {
-    let path = Path::new(frame.path);
+    let path = unescaped_path(frame.path);
     if !path.is_absolute() {
         return None;
     }
-    let file = regular_file::open(path).ok()?;
+    let file = regular_file::open(&path).ok()?;
     let mut lines = BufReader::new(file.take(MAX_SOURCE_LEN)).lines();
     let line = lines.nth(frame.line?.checked_sub(1)? as usize)?.ok()?;
     Some(text::excerpt(line.trim(), MAX_CHARS))
+}
+
+/// Restores the characters that Python escapes when it dumps its stacks, as in `/home/ren\xe9`.
+fn unescaped_path(path: &str) -> PathBuf {
+    let escape = regex!(r"\\(?:x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8})");
+    let path = escape.replace_all(path, |found: &Captures| {
+        let code = u32::from_str_radix(&found[0][2..], 16).ok();
+        match code.and_then(char::from_u32) {
+            Some(character) => character.to_string(),
+            None => found[0].to_owned(),
+        }
+    });
+    PathBuf::from(path.into_owned())
 }
 
 #[cfg(test)]
@@ -183,6 +197,12 @@ mod tests {
 
     fn excerpt_of(dump: &str) -> String {
         excerpt([dump]).expect("the dump has threads")
+    }
+
+    #[test]
+    fn escapes_in_python_paths_are_undone() {
+        let path = unescaped_path(r"/ren\xe9e/\u65e5\U0001f980/\udcff.py");
+        assert_eq!(path, Path::new(r"/renée/日🦀/\udcff.py"));
     }
 
     #[test]
