@@ -145,6 +145,10 @@ fn unfired_faults_are_a_warning_but_make_a_regression_test_incomplete() {
             false,
         ),
         (
+            "kind = 'loss', match = { type = 'renamed' }, on = { sent = {}, times = 3 }",
+            false,
+        ),
+        (
             "kind = 'pause', targets = 'n0', on = { sent = { type = 'broadcast_ok' } }",
             true,
         ),

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Validity};
-use swelkie_engine::{FaultNote, FaultRecord};
+use swelkie_engine::FaultRecord;
+use swelkie_faults::Origin;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 
@@ -98,9 +99,14 @@ pub enum FaultActivity {
 
 impl FaultActivity {
     fn of(faults: &[FaultRecord]) -> FaultActivity {
-        if faults.is_empty() {
+        // The faults of `--availability majority` are not part of the schedule.
+        let mut planned = faults
+            .iter()
+            .filter(|fault| fault.origin != Origin::MajorityPhase)
+            .peekable();
+        if planned.peek().is_none() {
             FaultActivity::NonePlanned
-        } else if faults.iter().any(has_fired) {
+        } else if planned.any(has_fired) {
             FaultActivity::Fired
         } else {
             FaultActivity::NoneFired
@@ -110,11 +116,7 @@ impl FaultActivity {
 
 fn has_fired(fault: &FaultRecord) -> bool {
     // A fault can start, and then wait in vain for a message that matches its pattern.
-    let waited_in_vain = fault
-        .notes
-        .iter()
-        .any(|note| matches!(note, FaultNote::Unfired { .. }));
-    fault.start.is_some() && (fault.affected > 0 || !waited_in_vain)
+    fault.start.is_some() && (fault.affected > 0 || !fault.is_unfired)
 }
 
 /// A summary of a completed run, small enough to keep for a million runs.
