@@ -113,9 +113,16 @@ impl Resolver<'_> {
         names: Option<&Spanned<NameList>>,
         rng: &mut Rng,
     ) -> Result<Option<EndpointSet>, Diagnostic> {
-        names
-            .map(|names| self.resolve_set(kind, names, rng))
-            .transpose()
+        let Some(names) = names else {
+            return Ok(None);
+        };
+
+        // The remaining nodes form the other side, so `random` must leave at least one.
+        if self.random_keyword(kind, names)? == Some(Keyword::Random) {
+            let nodes = choose_side(Keyword::Random, self.cluster.nodes.len(), rng);
+            return Ok(Some(self.cluster.node_set(&nodes)));
+        }
+        self.resolve_set(kind, names, rng).map(Some)
     }
 
     /// Resolves the `targets` of a partition or a hold to the links that cut the targets off.

@@ -40,6 +40,16 @@ fn partitions(selector: &str, nodes: usize) -> Vec<String> {
 }
 
 #[test]
+fn single_random_side_leaves_a_node_for_the_other() {
+    for key in ["from", "to"] {
+        let text = format!("fault = [{{ kind = 'slow', delay = '1s', {key} = 'random' }}]");
+        for seed in 0..20 {
+            assert_eq!(plan_with(&text, &cluster(3), seed).warnings, []);
+        }
+    }
+}
+
+#[test]
 fn random_side_avoids_the_other_side() {
     let schedules = [
         "fault = [{ kind = 'partition', between = [LEFT, RIGHT] }]",
