@@ -24,6 +24,10 @@ const NO_GOAL: u32 = u32::MAX;
 /// Unlike a duration, a count of timers fits both fast and slow strategies.
 const SILENT_TIMERS_PER_NODE: u64 = 10;
 
+/// The silence must also last this many times the latency, because on a slow network, many timers
+/// fire while a rumor or a request for it is still in flight.
+const SILENT_HOPS: u32 = 10;
+
 /// The running measurements of a trial.
 #[derive(Clone, Debug)]
 pub(crate) struct Counters {
@@ -34,6 +38,8 @@ pub(crate) struct Counters {
     pub last_activity: Time,
     /// The number of timers that have fired since `last_activity`.
     silent_timers: u64,
+    /// The shortest time after `last_activity` at which the rumors can count as having died out.
+    min_silence: Duration,
     /// The limit on messages sent and on timers fired.
     max_events: u64,
     /// The limit on messages in flight.
@@ -101,6 +107,7 @@ impl Counters {
             finished: false,
             last_activity: Time::ZERO,
             silent_timers: 0,
+            min_silence: conditions.latency.mean.saturating_mul(SILENT_HOPS),
             max_events: conditions.max_events,
             max_in_flight: conditions.max_in_flight,
             stopped: Vec::new(),
@@ -365,6 +372,7 @@ impl Counters {
         self.trial.is_cut_off = is_cut_off;
         self.trial.end_time = now;
         self.trial.has_died_out = self.rumors.len() == self.trial.rumors.len()
+            && now.since(self.last_activity) >= self.min_silence
             && self.silent_timers > SILENT_TIMERS_PER_NODE * u64::from(self.trial.nodes);
 
         for (reach, progress) in self.trial.rumors.iter_mut().zip(&self.rumors) {

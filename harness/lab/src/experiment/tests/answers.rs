@@ -235,9 +235,10 @@ fn horizon_is_not_blamed_for_a_value_that_has_died_out() {
     assert_eq!(results[0].measurements.cut_off.horizon, 50);
     assert_eq!(results[0].measurements.timed_out, 0);
 
-    // These trials end before the first round, and before the last broadcast.
+    // These trials end before the first round, the first delivery, and the last broadcast.
     for conditions in [
         "horizon = '1ms'",
+        "horizon = '2s'\nlatency = '3s'",
         "horizon = '5s'\nbroadcasts = 2\nevery = '9s'",
     ] {
         let results = run(&format!("strategy = 'bloom'\nnodes = 3\n{conditions}"));
