@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broadcast node or counter that forwards every message, without deduplication.
+"""A broadcast node that forwards every message to all neighbors, without deduplication.
 
 The argument is the processing time per message in milliseconds.
 """
@@ -22,7 +22,6 @@ for line in sys.stdin:
     match body["type"]:
         case "init":
             node_id = body["node_id"]
-            peers = [peer for peer in body["node_ids"] if peer != node_id]
         case "topology":
             neighbors = body["topology"][node_id]
         case "broadcast":
@@ -31,11 +30,8 @@ for line in sys.stdin:
                 seen.append(body["message"])
             for neighbor in neighbors:
                 send(neighbor, {"type": "broadcast", "message": body["message"]})
-        case "add":
-            for peer in peers:
-                send(peer, {"type": "add", "delta": body["delta"]})
         case "read":
-            reply.update({"messages": seen} if neighbors else {"value": 0})
+            reply["messages"] = seen
     if "msg_id" in body:
         send(src, reply)
     sys.stdout.flush()

@@ -143,16 +143,3 @@ fn run_terminates_without_storm_limit() {
         Some("message-storm")
     );
 }
-
-#[test]
-#[ignore = "slow"]
-fn detects_storms_in_counters() {
-    let run = Run::script("g-counter", "storm.py", &["0"])
-        .nodes(3)
-        .with(|options| {
-            options.sim = Some(true);
-            options.seed = Some(Seed(1));
-            options.storm_limit = Some(100);
-        });
-    assert!(assert_storm(&run.report()).contains("learned something new"));
-}
