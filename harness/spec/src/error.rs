@@ -284,7 +284,7 @@ pub enum UsageError {
         "cannot check `{limit}`\n\
          note: this limit needs reads throughout the recovery\n\
          note: with `{other}`, the clients read only at the end of the recovery\n\
-         help: run two tests, one with each"
+         help: check this limit in a test of its own, such as a run of `swelkie test`"
     )]
     #[doc(hidden)]
     LimitNeedsReads {
