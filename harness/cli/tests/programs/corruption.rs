@@ -264,7 +264,9 @@ fn shrinking_keeps_the_damage_and_removes_other_faults() {
                      --rate 10 --time-limit 2 --recovery 1 --json --faults";
     let mut test = program();
     test.args(split_words(arguments)).arg(&schedule);
-    test.arg("--store").arg(directory.path()).arg("drop");
+    test.arg("--store")
+        .arg(directory.path())
+        .args(["--", "drop"]);
     let results: serde_json::Value =
         serde_json::from_slice(&test.output().unwrap().stdout).unwrap();
     let offset = &results["faults"][1]["notes"][0]["offset"];

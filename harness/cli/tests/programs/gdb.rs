@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::common::{self, nodes_directory, split_words, swelkie, text};
 
-const BUILD_C: &str = "cc -g -pthread -o node $NODES/debuggee.c";
+const BUILD_C: &str = "cc -g -pthread -o node \"$NODES\"/debuggee.c";
 
 const PRINT_SYSCALL_RESULT: &str = if cfg!(target_arch = "aarch64") {
     "print $x0"
@@ -139,7 +139,10 @@ fn assert_in_order(output: &str, parts: &[&str]) {
 #[test]
 #[ignore = "needs gdb"]
 fn stops_in_the_failing_request() {
-    for build in [BUILD_C, "cc -g -pthread -static -o node $NODES/debuggee.c"] {
+    for build in [
+        BUILD_C,
+        "cc -g -pthread -static -o node \"$NODES\"/debuggee.c",
+    ] {
         let project = Project::build(build);
         project.test("--bin ./node -- wrong", 1);
 
@@ -408,7 +411,7 @@ fn signal_ends_the_wait_for_gdb() {
 #[test]
 #[ignore = "needs gdb"]
 fn debugs_cpp() {
-    let project = Project::build("c++ -g -pthread -o node $NODES/ticking/node.cpp");
+    let project = Project::build("c++ -g -pthread -o node \"$NODES\"/ticking/node.cpp");
     project.test("--bin ./node", 0);
 
     let session = project.debug(
@@ -438,7 +441,7 @@ fn debugs_cpp() {
 #[test]
 #[ignore = "needs gdb"]
 fn stepping_over_a_sync_point_does_not_disturb_the_explorer() {
-    let project = Project::build("rustc --edition 2024 -g -o node $NODES/ticking/node.rs");
+    let project = Project::build("rustc --edition 2024 -g -o node \"$NODES\"/ticking/node.rs");
     project.test("--bin ./node --explore", 0);
 
     // The timer prints the result of `tick`, which is one of the program's two sync points.
@@ -452,7 +455,7 @@ fn stepping_over_a_sync_point_does_not_disturb_the_explorer() {
 #[test]
 #[ignore = "needs gdb"]
 fn debugs_rust() {
-    let project = Project::build("rustc --edition 2024 -g -o node $NODES/ticking/node.rs");
+    let project = Project::build("rustc --edition 2024 -g -o node \"$NODES\"/ticking/node.rs");
     project.test("--bin ./node", 0);
 
     let session = project.debug(
@@ -484,7 +487,7 @@ fn debugs_rust() {
 fn debugs_go() {
     for linking in ["internal", "external"] {
         let project = Project::build(&format!(
-            "go build -gcflags='-N -l' -ldflags=-linkmode={linking} -o node $NODES/ticking/node.go"
+            "go build -gcflags='-N -l' -ldflags=-linkmode={linking} -o node \"$NODES\"/ticking/node.go"
         ));
         project.test("--bin ./node", 0);
 

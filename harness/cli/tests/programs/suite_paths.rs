@@ -51,7 +51,7 @@ fn write_files(root: &Project) {
     for (name, commands) in [
         (
             "node.sh",
-            &*format!(". $1 && test -e seed && exec {binary} node flood"),
+            &*format!(". \"$1\" && test -e seed && exec {binary} node flood"),
         ),
         ("adapter.sh", &format!("exec {binary} node echo")),
         ("wrap.sh", r#"exec "$@""#),

@@ -5,10 +5,10 @@ use std::process::Command;
 use crate::common::project::{Finished, Project};
 use crate::common::{nodes_directory, quote, quoted_node, text};
 
-const RUST_DEBUG: &str = "rustc --edition 2024 -o node $NODES/locks.rs";
+const RUST_DEBUG: &str = "rustc --edition 2024 -o node \"$NODES\"/locks.rs";
 #[cfg(target_arch = "x86_64")]
-const RUST_RELEASE: &str = "rustc --edition 2024 -O -o node $NODES/locks.rs";
-const GO: &str = "go build -o node $NODES/locks.go";
+const RUST_RELEASE: &str = "rustc --edition 2024 -O -o node \"$NODES\"/locks.rs";
+const GO: &str = "go build -o node \"$NODES\"/locks.go";
 
 /// Runs a shell command that builds `./node` from the sources in `$NODES`.
 fn build(command: &str) -> Project {
