@@ -57,6 +57,8 @@ pub(crate) enum Effect {
     /// Reset the connections that a `reset` fault selects. An *activation* is one occurrence of a
     /// fault, and is given by its index.
     ResetConnections { activation: usize },
+    /// A fault ends. This precedes the delivery of the messages that the fault has held back.
+    FaultEnds,
     /// The node has stopped because of a disk error. It stays down until the nemesis releases it.
     GaveUp {
         node: usize,

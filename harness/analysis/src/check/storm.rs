@@ -42,9 +42,11 @@ fn describe(run: &FinishedRun, evidence: &StormEvidence) -> String {
             ", and a client request had been queued behind them since {since}"
         );
     }
-    text.push_str(
-        ". A node that forwards values must remember which it has forwarded, or gossip never stops",
-    );
+    text.push_str(if run.workload.properties().propagates {
+        ". A node that forwards values must remember which it has forwarded, or gossip never stops"
+    } else {
+        ". A node must pass on gossip only if it has learned something new, or gossip never stops"
+    });
     text
 }
 

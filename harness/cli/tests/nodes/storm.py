@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broadcast node that forwards every message to all neighbors, without deduplication.
+"""A broadcast node or counter that forwards every message, without deduplication.
 
 The argument is the processing time per message in milliseconds.
 """
@@ -22,6 +22,7 @@ for line in sys.stdin:
     match body["type"]:
         case "init":
             node_id = body["node_id"]
+            peers = [peer for peer in body["node_ids"] if peer != node_id]
         case "topology":
             neighbors = body["topology"][node_id]
         case "broadcast":
@@ -30,8 +31,11 @@ for line in sys.stdin:
                 seen.append(body["message"])
             for neighbor in neighbors:
                 send(neighbor, {"type": "broadcast", "message": body["message"]})
+        case "add":
+            for peer in peers:
+                send(peer, {"type": "add", "delta": body["delta"]})
         case "read":
-            reply["messages"] = seen
+            reply.update({"messages": seen} if neighbors else {"value": 0})
     if "msg_id" in body:
         send(src, reply)
     sys.stdout.flush()

@@ -143,3 +143,50 @@ fn run_terminates_without_storm_limit() {
         Some("message-storm")
     );
 }
+
+#[test]
+#[ignore = "slow"]
+fn detects_storms_in_counters() {
+    let run = Run::script("g-counter", "storm.py", &["0"])
+        .nodes(3)
+        .with(|options| {
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.storm_limit = Some(100);
+        });
+    assert!(assert_storm(&run.report()).contains("learned something new"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn simulation_ends_a_storm_during_a_fault() {
+    let run = simulated("storm.py").schedule("fault = [{ kind = 'loss', probability = '1%' }]");
+    let report = run.report();
+    assert_storm(&report);
+    assert_eq!(report.milestones.healed, None);
+}
+
+#[test]
+#[ignore = "slow"]
+fn waiting_for_an_unreachable_peer_is_not_a_storm() {
+    for kind in ["partition", "hold", "pause"] {
+        let schedule = format!("fault = [{{ kind = '{kind}', targets = 'n2', at = '500ms' }}]");
+        let run = Run::script("g-counter", "gathering.py", &[])
+            .nodes(3)
+            .schedule(&schedule)
+            .with(|options| {
+                options.sim = Some(true);
+                options.seed = Some(Seed(1));
+                options.rate = Some(Rate::PerSecond(50.0));
+                options.time_limit = Some(Duration::from_secs(4));
+                options.storm_limit = Some(100);
+            });
+        let report = run.report();
+        assert_eq!(
+            report.validity,
+            Validity::Valid,
+            "{kind}: {}",
+            report.headline
+        );
+    }
+}

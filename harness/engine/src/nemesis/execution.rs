@@ -238,6 +238,7 @@ impl Nemesis {
             return;
         }
 
+        cx.emit(Effect::FaultEnds);
         match activation.action.clone() {
             // A request of the operator ends only with its answer or its timeout.
             Action::Operator { .. } => return,

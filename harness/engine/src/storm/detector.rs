@@ -101,6 +101,14 @@ impl StormDetector {
         }
     }
 
+    /// Forgets the copies that have arrived behind the unanswered requests so far.
+    pub(crate) fn forget_copies(&mut self) {
+        for backlog in &mut self.backlogs {
+            backlog.copies.clear();
+            backlog.peak = None;
+        }
+    }
+
     /// Records that a node sent a message to another node.
     pub(crate) fn on_peer_send(&mut self, node: Endpoint) {
         self.backlogs[node.index()].sent += 1;
@@ -189,6 +197,19 @@ impl StormDetector {
             .filter_map(|backlog| backlog.grown_peak(self.limit / 100))
             .filter(|evidence| is_judged(evidence.dest.index()))
             .max_by_key(|evidence| evidence.copies)
+    }
+
+    /// Returns the ongoing storm if it is large enough to explain why a node is never idle.
+    pub(crate) fn storm_of_busy_node(&self, now: Time) -> Option<&StormEvidence> {
+        // A node that receives less than one message per millisecond may be busy with polling.
+        let storm = self.ongoing_storm(|node| {
+            let backlog = &self.backlogs[node];
+            u128::from(backlog.received) > now.since(backlog.since).as_millis()
+        })?;
+
+        // Some retries pile up even while correct nodes read the messages that a fault has held back.
+        let unread = self.backlogs.iter().flat_map(|each| each.copies.values());
+        (unread.sum::<u64>() > self.limit).then_some(storm)
     }
 }
 

@@ -20,6 +20,9 @@
 //!   node answers its final read in time. If that still holds at the end, the run is reported as a
 //!   storm. In a simulation, a node that never becomes idle triggers this check early.
 //!
+//! During a fault, a correct node may hold a request back until it can reach its peers again. The
+//! copies behind that request may then exceed the limit, and are forgotten when the fault ends.
+//!
 //! Heartbeats and gossip do not qualify because they are read as they arrive, and neither does a
 //! message that circulates without multiplying. Messages held back by a fault are not counted.
 //! Neither are messages to a node that sends nothing: that node has hung, and its peers are merely

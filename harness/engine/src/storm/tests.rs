@@ -44,6 +44,17 @@ impl Fixture {
         fanout: u64,
         body: impl Fn(u64) -> serde_json::Value,
     ) -> Option<StormEvidence> {
+        let evidence = self.unanswered_request(copies, fanout, body);
+        self.detector.on_client_reply(NODE, CLIENT);
+        evidence
+    }
+
+    fn unanswered_request(
+        &mut self,
+        copies: u64,
+        fanout: u64,
+        body: impl Fn(u64) -> serde_json::Value,
+    ) -> Option<StormEvidence> {
         self.detector.on_client_request(self.now, NODE, CLIENT);
         for number in 0..copies {
             self.now = self.now + self.read_time;
@@ -56,7 +67,6 @@ impl Fixture {
                 return evidence;
             }
         }
-        self.detector.on_client_reply(NODE, CLIENT);
         None
     }
 
@@ -151,4 +161,18 @@ fn distinct_messages_and_replies_are_ignored() {
         assert_eq!(fixture.request_with(copies, 2, error), None);
     }
     assert!(!fixture.has_storm());
+}
+
+#[test]
+fn few_or_slow_messages_do_not_explain_a_busy_node() {
+    for (messages, micros, is_storm) in [(6_000, 50, true), (600, 50, false), (6_000, 9_000, false)]
+    {
+        let mut fixture = Fixture::new(Duration::from_micros(micros));
+        fixture.request(20, 2);
+        fixture.unanswered_request(messages, 2, |number| json!({"message": number % 2}));
+        assert!(fixture.has_storm());
+
+        let storm = fixture.detector.storm_of_busy_node(fixture.now);
+        assert_eq!(storm.is_some(), is_storm, "{messages}, {micros}");
+    }
 }
