@@ -50,6 +50,7 @@ const RECENT_CALLS: usize = 20;
 const OMITTED_OPTIONS: &[Key] = &[
     Key::Builtin,
     Key::Assert,
+    Key::Availability,
     Key::Checker,
     Key::Model,
     Key::CheckerTimeout,

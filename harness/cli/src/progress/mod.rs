@@ -103,7 +103,11 @@ fn opening_line(spec: &RunSpec) -> String {
 
 /// Formats the opening line of a hunt, which varies the number of nodes and the time limit.
 pub(crate) fn hunt_opening_line(spec: &RunSpec) -> String {
-    format!("{}, seed {}", describe_test(spec, "nodes"), spec.seed().0)
+    format!(
+        "{}, seed {}",
+        describe_test(spec, "clusters"),
+        spec.seed().0
+    )
 }
 
 /// Returns a description such as `broadcast on 5 nodes of flood, simulated`, in which `nodes` is

@@ -332,12 +332,18 @@ impl LoadedSuite {
     /// Returns the test with its options overridden by the command line.
     fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
         let mut test = written.clone();
+        let overridden = flags.spec.or(&written.spec);
         test.spec = match written.added {
             // A test that Swelkie has added to a challenge keeps its own options. With another time
             // limit, rate or number of nodes, its faults would no longer expose the intended
-            // mistake.
-            Some(_) => written.spec.or(&flags.spec),
-            None => flags.spec.or(&written.spec),
+            // mistake. Limits and variables add up as in any other test.
+            Some(_) => RunSpec {
+                assert: overridden.assert,
+                availability: overridden.availability,
+                env: overridden.env,
+                ..written.spec.or(&flags.spec)
+            },
+            None => overridden,
         };
         // Keep the seed that the test sets itself, because a regression test depends on it.
         // `--seed` applies only to the tests that set none.
@@ -430,7 +436,8 @@ fn note_kept_options(selected: &[&SuiteTest], flags: &RunSpec) {
     let added = selected.iter().filter(|test| test.added.is_some());
     let kept = Key::ALL
         .iter()
-        .filter(|&&key| flags.is_set(key) && added.clone().any(|test| test.spec.is_set(key)))
+        .filter(|&&key| flags.is_set(key) && !key.adds_up())
+        .filter(|&&key| added.clone().any(|test| test.spec.is_set(key)))
         .join(", ");
     if !kept.is_empty() {
         terminal::note(&format!("added tests (*) keep their own values of {kept}"));

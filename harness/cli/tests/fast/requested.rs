@@ -137,6 +137,19 @@ fn limits_and_variables_add_up() {
 }
 
 #[test]
+fn limit_also_replaces_that_of_a_test_added_to_a_challenge() {
+    let limit = "kafka.lagging-nodes<7";
+    let run = Project::new().run(&format!(
+        "suite glomers/5a --bin false --no-store --json --assert {limit}"
+    ));
+    for test in run.json()["tests"].as_array().unwrap() {
+        let command = test["runs"][0]["command"].as_str().unwrap();
+        assert!(command.contains(limit), "{command}");
+    }
+    assert!(!run.stderr.contains("keep their own"), "{run}");
+}
+
+#[test]
 fn limit_that_needs_reads_conflicts_with_a_fixed_recovery() {
     let project = Project::new();
     for (workload, limit, status) in [
@@ -185,7 +198,7 @@ fn hunt_names_the_workload_and_the_node() {
     let run = project.run("hunt ci.toml --seed 1 --stress-count 1 --shard 99/99");
     assert!(
         run.stderr
-            .starts_with("echo on nodes of echo, simulated, seed 1\n"),
+            .starts_with("echo on clusters of echo, simulated, seed 1\n"),
         "{run}"
     );
 }
@@ -202,6 +215,7 @@ fn audit_passes_only_if_the_requested_workload_ran() {
         ("", 254),
         ("-w echo --junit junit.xml", 254),
         ("-w echo --no-store", 254),
+        ("-w echo --availability total", 254),
     ] {
         let run = project.run(&format!(
             "doctor audit --bin ./node --node-count 1 --time-limit 1 {flags}"
