@@ -13,6 +13,7 @@
 //! the nodes into two random halves, and `random` leaves out at least one node. With
 //! `majorities-ring`, every node receives from a different majority.
 //!
+//! In `from` or `to` alone, `random` also leaves out a node, because the others form the other side.
 //! If a selector names two sides, a keyword avoids the other side: see [`Keyword::choose_opposite`].
 
 use rand::RngExt as _;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{
     Anomaly, AnomalyKind, History, MissingValue, Operation, Phase, Value, Verdict,
 };
@@ -109,6 +110,12 @@ pub(super) fn describe_faults(
     if !active.is_empty() {
         let active = format_faults(&active);
         return Some(format!("Faults {period}: {active}."));
+    }
+
+    // The losses of `--loss` belong to no fault of the schedule, and may have happened at any time.
+    let mut circumstances = run.circumstances.iter();
+    if circumstances.any(|each| each.kind == CircumstanceKind::MessageLoss) {
+        return Some("The network could lose messages throughout the run.".to_owned());
     }
 
     // Mention the last earlier fault, which may have broken a connection permanently.

@@ -1,5 +1,6 @@
 //! Faults that react to the run: `match`, `on`, `until`, `after` and dynamic targets.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
@@ -8,6 +9,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{Message, RunFiles};
+use crate::common::project::Project;
 use crate::common::{Run, report_json, split_words, swelkie, text, warning_text, with_enough_time};
 
 const MILLISECOND: u64 = 1_000_000;
@@ -338,6 +340,63 @@ fn one_start_that_finds_its_targets_is_enough() {
 }
 
 #[test]
+fn random_fault_fills_a_very_short_window() {
+    let schedule = "random = { kinds = 'partition', at = '1s', until = '1001ms' }";
+    let report = report_and_reproduce("flood-retry", schedule, 1);
+    let (start, end) = span(&report.faults[0]);
+    assert_eq!(end - start, MILLISECOND);
+    assert_validity(&report, Validity::Valid);
+}
+
+#[test]
+fn lossy_network_is_not_described_as_free_of_faults() {
+    let run = simulate("broadcast", "flood", "network.loss = '50%'");
+    let report = run
+        .with(|options| options.no_messages = Some(true))
+        .report_unchecked();
+    let json = report_json(&report);
+    assert!(
+        json.contains("could lose messages") && !json.contains("No fault"),
+        "{json}"
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn replay_and_shrink_keep_the_verdict_of_a_repeating_fault() {
+    let mut statuses = BTreeSet::new();
+    for seed in 0..16 {
+        let project = Project::new();
+        let period = 300 + Seed(seed).child("every").0 % 700;
+        project.write(
+            "faults.toml",
+            &format!(
+                "[[fault]]\nkind = 'loss'\ntargets = 'one'\nmatch = {{}}\n\
+                 for = '100ms'\nevery = '{period}ms'"
+            ),
+        );
+        let node = ["flood", "flood-retry"][seed as usize % 2];
+        let original = project.run(&format!(
+            "test -w broadcast --builtin {node} --sim --node-count 4 --time-limit 3 --rate 5 \
+             --faults faults.toml --no-report --seed {seed}"
+        ));
+        statuses.insert(original.status);
+
+        let replayed = project.run("replay");
+        let verdict = ["Valid", "INVALID", "UNKNOWN"][original.status as usize];
+        assert!(
+            replayed.fact("verdict").starts_with(verdict),
+            "{seed}: {replayed}"
+        );
+        if original.status == 1 {
+            let shrunk = project.run_printed(project.run("shrink").fact("reproduce"));
+            assert_eq!(shrunk.status, 1, "{seed}: {shrunk}");
+        }
+    }
+    assert_eq!(statuses, BTreeSet::from([0, 1, 2]));
+}
+
+#[test]
 fn fault_that_selects_nothing_never_fires() {
     let mut lines = Vec::new();
     for schedule in [
@@ -350,7 +409,7 @@ fn fault_that_selects_nothing_never_fires() {
         "fault = [{ kind = 'loss', targets = 'busiest', match = { type = 'x' }, for = '1s', every = '1s' }]",
         "fault = [{ name = 'step.1', kind = 'loss', count = 1 }, \
                   { name = 'step.2', kind = 'loss', count = 1, match = { type = 'x' } }]",
-        "network.link = [{ from = 'nodes', loss = '50%' }]",
+        "network.link = [{ from = 'nodes', loss = '50%', latency = '1s' }]",
         "random = { kinds = 'partition', at = '10s' }",
         "random = { kinds = 'kill', targets = 'minority-third', interval = '500ms' }",
     ] {

@@ -236,6 +236,23 @@ for line in sys.stdin:
 }
 
 #[test]
+fn only_faults_of_the_schedule_make_a_regression_test_complete() {
+    for keys in [
+        "faults.network.link = [{ from = 'nodes', loss = '50%' }]",
+        "faults.fault = [{ kind = 'loss', match = { type = 'x' } }]\navailability = 'majority'",
+    ] {
+        let project = Project::new();
+        let test = format!(
+            "[[test]]\nname = 'a'\nworkload = 'echo'\nbuiltin = 'echo'\nsim = true\n\
+             time-limit = 1\nexpect = 'valid-or-vacuous'\n{keys}"
+        );
+        project.write("ci.toml", &test);
+        let suite = project.run("suite ci.toml --seed 1 --no-store");
+        assert!(suite.stdout.contains("faults fired in any run"), "{suite}");
+    }
+}
+
+#[test]
 fn correct_error_counts_as_served() {
     let project = Project::new();
     let suite = "

@@ -249,6 +249,9 @@ impl Nemesis {
                 });
             }
         }
+
+        // Report a table only once, although each of its keys is a fault of its own.
+        self.unfired_conditions.dedup();
     }
 
     /// Returns the network's id for an activation. The ids are assigned in this order: the first

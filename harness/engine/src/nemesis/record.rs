@@ -49,7 +49,8 @@ pub struct FaultRecord {
     /// `true` if the schedule allows the fault to have no effect.
     #[serde(skip)]
     pub optional: bool,
-    /// `true` if a condition was never met, such as a trigger, a target or a file to damage.
+    /// `true` if a condition was never met, such as a trigger, a target or a file to damage. It is
+    /// not stored, so it is `false` in a record that was read from a file.
     #[serde(skip)]
     pub is_unfired: bool,
     /// The events that started and ended the fault, details of its effects, and explanations for a

@@ -10,7 +10,7 @@ use swelkie_protocol::units::exact_duration;
 use super::{FaultNote, Nemesis};
 
 /// A fault that never fired, although it is not optional.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnfiredFault {
     /// The fault's name in the schedule.
     pub name: String,

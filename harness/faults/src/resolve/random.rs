@@ -62,7 +62,7 @@ impl Resolver<'_> {
     }
 
     /// Adds the faults of one `kind`. There may be too few nodes or too little time for them. A
-    /// required kind then gets faults that cannot fire, so that the run reports it, and so does a
+    /// required kind gets a fault even if it cannot fire, so that the run reports it, and so does a
     /// run of the saved schedule. Any other kind is skipped.
     fn expand_random_kind(
         &mut self,
@@ -83,23 +83,20 @@ impl Resolver<'_> {
         }
 
         let timing = Timing::new(section, kind, self.cluster.time_limit);
-        let mut slots = timing.draw_slots(options.operation_gap, &mut seed.fork("times"));
-        if slots.is_empty() {
+        let mut spans = timing.draw_spans(options.operation_gap, &mut seed.fork("times"));
+        if spans.is_empty() && section.is_required {
+            // The window is too short for a random choice, so use all of it.
+            spans.push(timing.window.clone());
+        }
+        if spans.is_empty() || timing.window.is_empty() {
             self.warn(too_little_time(section, kind, timing.window.end));
-            if section.is_required {
-                slots.push(TimeSlot {
-                    start: section.at.max(self.cluster.time_limit),
-                    duration: None,
-                    gap_after: Duration::ZERO,
-                });
-            }
         }
 
         // Name the faults of a required kind as repeats, because it is enough that one fires.
         let separator = if section.is_required { '.' } else { '-' };
         let name_prefix = format!("{}-{kind}{separator}", section.prefix);
         let mut last_number = 0;
-        for (index, slot) in slots.iter().enumerate() {
+        for (index, slot) in timing.slots(&spans).iter().enumerate() {
             // Stop generating faults. The caller reports that the schedule has too many.
             if self.faults.len() > MAX_FAULTS {
                 return;
@@ -323,10 +320,8 @@ impl Timing {
         }
     }
 
-    /// Draws the time slot of each fault, in ascending order.
-    fn draw_slots(&self, operation_gap: Duration, rng: &mut Rng) -> Vec<TimeSlot> {
-        let spans = self.draw_spans(operation_gap, rng);
-
+    /// Returns the time slot of each fault, given the start and end of each in ascending order.
+    fn slots(&self, spans: &[Range<Duration>]) -> Vec<TimeSlot> {
         let mut slots = Vec::new();
         for (index, span) in spans.iter().enumerate() {
             // A fault that is active at the time limit stays until the final heal.
@@ -339,7 +334,7 @@ impl Timing {
             slots.push(TimeSlot {
                 start: span.start,
                 duration,
-                gap_after: next_start - (span.start + duration.unwrap_or_default()),
+                gap_after: next_start.saturating_sub(span.start + duration.unwrap_or_default()),
             });
         }
         slots

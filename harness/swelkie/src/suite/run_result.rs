@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::stats;
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::{AnomalyKind, Metric, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
 use swelkie_store::ExitStatus;
@@ -98,18 +98,23 @@ pub enum FaultActivity {
 }
 
 impl FaultActivity {
-    fn of(faults: &[FaultRecord]) -> FaultActivity {
+    fn of(report: &Report) -> FaultActivity {
         // The faults of `--availability majority` are not part of the schedule.
-        let mut planned = faults
+        let mut planned = report
+            .faults
             .iter()
-            .filter(|fault| fault.origin != Origin::MajorityPhase)
-            .peekable();
-        if planned.peek().is_none() {
-            FaultActivity::NonePlanned
-        } else if planned.any(has_fired) {
+            .filter(|fault| fault.origin != Origin::MajorityPhase);
+        // A `[[network.link]]` table has no record, so only an anomaly shows that it did nothing.
+        let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
+
+        if planned.clone().any(has_fired) {
             FaultActivity::Fired
-        } else {
+        } else if planned.next().is_some()
+            || kinds.any(|kind| *kind == AnomalyKind::FaultNeverFired)
+        {
             FaultActivity::NoneFired
+        } else {
+            FaultActivity::NonePlanned
         }
     }
 }
@@ -268,7 +273,7 @@ impl RunSummary {
             still_sending: report.still_sending,
             operations,
             served_requests,
-            faults: FaultActivity::of(&report.faults),
+            faults: FaultActivity::of(&report),
             wall_s: report.run.wall_s,
             directory: report.run.directory.clone(),
             report: (keep_report || mismatch.is_some()).then_some(report),
