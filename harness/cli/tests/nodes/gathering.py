@@ -51,7 +51,8 @@ next_retry = 0
 while True:
     wait = next_retry - time.monotonic()
     if wait <= 0:
-        for msg_id in reads:
+        # The clients of older reads have timed out.
+        for msg_id in list(reads)[-2:]:
             for peer in peers:
                 send(peer, {"type": "get", "msg_id": msg_id})
         next_retry = time.monotonic() + RETRY_SECONDS

@@ -169,8 +169,13 @@ fn simulation_ends_a_storm_during_a_fault() {
 #[test]
 #[ignore = "slow"]
 fn waiting_for_an_unreachable_peer_is_not_a_storm() {
-    for kind in ["partition", "hold", "pause"] {
-        let schedule = format!("fault = [{{ kind = '{kind}', targets = 'n2', at = '500ms' }}]");
+    for (fault, validity) in [
+        ("kind = 'partition'", Validity::Valid),
+        ("kind = 'hold'", Validity::Valid),
+        ("kind = 'pause'", Validity::Valid),
+        ("kind = 'kill', forever = true", Validity::Unknown),
+    ] {
+        let schedule = format!("fault = [{{ {fault}, targets = 'n2', at = '1s' }}]");
         let run = Run::script("g-counter", "gathering.py", &[])
             .nodes(3)
             .schedule(&schedule)
@@ -179,14 +184,12 @@ fn waiting_for_an_unreachable_peer_is_not_a_storm() {
                 options.seed = Some(Seed(1));
                 options.rate = Some(Rate::PerSecond(50.0));
                 options.time_limit = Some(Duration::from_secs(4));
+                options.latency = Some(Duration::from_millis(50));
+                options.rpc_timeout = Some(Duration::from_secs(1));
+                options.recovery = Some(Duration::from_secs(2));
                 options.storm_limit = Some(100);
             });
         let report = run.report();
-        assert_eq!(
-            report.validity,
-            Validity::Valid,
-            "{kind}: {}",
-            report.headline
-        );
+        assert_eq!(report.validity, validity, "{fault}: {}", report.headline);
     }
 }

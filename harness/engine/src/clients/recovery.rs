@@ -61,6 +61,8 @@ const MIN_RETRIES: u32 = 10;
 pub(crate) struct RecoveryPhase {
     is_fixed: bool,
     is_simulated: bool,
+    /// `true` if a node has stayed down, or if the network still loses messages.
+    has_lasting_fault: bool,
     timetable: Timetable,
     /// The client slot of each node.
     readers: Vec<usize>,
@@ -131,6 +133,8 @@ impl RecoveryPhase {
         Some(RecoveryPhase {
             is_fixed: config.fixed,
             is_simulated,
+            has_lasting_fault: cx.circumstances.is_lossy()
+                || cluster.fleet.up_nodes().count() < cluster.fleet.len(),
             next_reads: Some(if config.fixed {
                 timetable.skip_to_end()
             } else {
@@ -326,13 +330,15 @@ impl RecoveryPhase {
 
     /// Returns the nodes whose requests of this round may have timed out behind a backlog.
     ///
-    /// If other nodes have answered, a node counts only if it has been replying late. Otherwise it
-    /// may have dropped the request, and be reading its gossip as fast as that arrives.
+    /// If other nodes have answered, or if a fault lasts, a node counts only if it has been replying
+    /// late. Otherwise it may be reading its gossip as fast as that arrives, and have dropped the
+    /// request or be waiting for a peer.
     fn overwhelmed_nodes(&self, operations: &Operations) -> BTreeSet<usize> {
         let history = operations.history();
         let mut nodes = self.timed_out_nodes(operations);
         let mut reads = self.round.operations.iter();
-        if reads.any(|&op| history.operations[op].outcome == Outcome::Ok) {
+        if self.has_lasting_fault || reads.any(|&op| history.operations[op].outcome == Outcome::Ok)
+        {
             // Leave out the replies that a fault has held back until the start of the phase.
             let since = self.timetable.start() + Duration::from_secs(1);
             nodes.retain(|&node| operations.answers().has_replied_late(node, since));

@@ -238,7 +238,6 @@ impl Nemesis {
             return;
         }
 
-        cx.emit(Effect::FaultEnds);
         match activation.action.clone() {
             // A request of the operator ends only with its answer or its timeout.
             Action::Operator { .. } => return,
@@ -257,10 +256,12 @@ impl Nemesis {
             }
             Action::Process { nodes, fault, .. } => {
                 activation.record.end = Some(now);
+                cx.emit(Effect::FaultEnds);
                 self.end_process_fault(now, index, &nodes, &fault, target.fleet, cx);
             }
             Action::Link { .. } => {
                 activation.record.end = Some(now);
+                cx.emit(Effect::FaultEnds);
                 self.end_link_fault(now, index, target.network);
             }
         }

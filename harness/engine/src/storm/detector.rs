@@ -11,6 +11,7 @@
 //! Healthy nodes reply to clients quickly, so detection costs almost nothing in a normal run.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Time};
@@ -31,6 +32,8 @@ const BUSY_COPIES: u64 = 3;
 /// of copies of a message. With more links, the total stops growing, except that it is always at
 /// least `limit / FULL_LIMIT_LINKS` per link.
 const FULL_LIMIT_LINKS: u64 = 20;
+/// The time for which a node may be busy after a fault, because it reads the delayed messages.
+const CATCH_UP_TIME: Duration = Duration::from_secs(1);
 
 /// The message storm detector. See the [module documentation](super).
 pub(crate) struct StormDetector {
@@ -39,6 +42,8 @@ pub(crate) struct StormDetector {
     backlogs: Vec<Backlog>,
     /// The number of messages in flight above which the network is scanned next.
     next_scan: u64,
+    /// The time until which nodes may be reading the messages that a fault has held back.
+    catching_up_until: Time,
 }
 
 /// The messages delivered to a node behind an unanswered client request.
@@ -75,6 +80,7 @@ impl StormDetector {
             limit,
             backlogs: (0..nodes).map(|_| Backlog::default()).collect(),
             next_scan: limit,
+            catching_up_until: Time::ZERO,
         }
     }
 
@@ -101,8 +107,9 @@ impl StormDetector {
         }
     }
 
-    /// Forgets the copies that have arrived behind the unanswered requests so far.
-    pub(crate) fn forget_copies(&mut self) {
+    /// Records the end of a fault, and forgets the copies behind the unanswered requests.
+    pub(crate) fn on_fault_end(&mut self, now: Time) {
+        self.catching_up_until = now + CATCH_UP_TIME;
         for backlog in &mut self.backlogs {
             backlog.copies.clear();
             backlog.peak = None;
@@ -199,17 +206,18 @@ impl StormDetector {
             .max_by_key(|evidence| evidence.copies)
     }
 
-    /// Returns the ongoing storm if it is large enough to explain why a node is never idle.
+    /// Returns the ongoing storm at a node that has no other reason never to be idle.
     pub(crate) fn storm_of_busy_node(&self, now: Time) -> Option<&StormEvidence> {
-        // A node that receives less than one message per millisecond may be busy with polling.
-        let storm = self.ongoing_storm(|node| {
+        self.ongoing_storm(|node| {
             let backlog = &self.backlogs[node];
-            u128::from(backlog.received) > now.since(backlog.since).as_millis()
-        })?;
 
-        // Some retries pile up even while correct nodes read the messages that a fault has held back.
-        let unread = self.backlogs.iter().flat_map(|each| each.copies.values());
-        (unread.sum::<u64>() > self.limit).then_some(storm)
+            // Less than one message per millisecond does not keep a node busy.
+            let may_be_polling =
+                u128::from(backlog.received) < now.since(backlog.since).as_millis();
+            // Retries pile up while even a correct node reads the messages that a fault held back.
+            let may_be_catching_up = backlog.since < self.catching_up_until;
+            !may_be_polling && !may_be_catching_up
+        })
     }
 }
 

@@ -44,17 +44,6 @@ impl Fixture {
         fanout: u64,
         body: impl Fn(u64) -> serde_json::Value,
     ) -> Option<StormEvidence> {
-        let evidence = self.unanswered_request(copies, fanout, body);
-        self.detector.on_client_reply(NODE, CLIENT);
-        evidence
-    }
-
-    fn unanswered_request(
-        &mut self,
-        copies: u64,
-        fanout: u64,
-        body: impl Fn(u64) -> serde_json::Value,
-    ) -> Option<StormEvidence> {
         self.detector.on_client_request(self.now, NODE, CLIENT);
         for number in 0..copies {
             self.now = self.now + self.read_time;
@@ -67,6 +56,7 @@ impl Fixture {
                 return evidence;
             }
         }
+        self.detector.on_client_reply(NODE, CLIENT);
         None
     }
 
@@ -164,15 +154,15 @@ fn distinct_messages_and_replies_are_ignored() {
 }
 
 #[test]
-fn few_or_slow_messages_do_not_explain_a_busy_node() {
-    for (messages, micros, is_storm) in [(6_000, 50, true), (600, 50, false), (6_000, 9_000, false)]
-    {
-        let mut fixture = Fixture::new(Duration::from_micros(micros));
-        fixture.request(20, 2);
-        fixture.unanswered_request(messages, 2, |number| json!({"message": number % 2}));
-        assert!(fixture.has_storm());
+fn busy_node_may_be_polling_or_catching_up() {
+    let mut polling = Fixture::new(Duration::from_millis(10));
+    polling.request(300, 2);
+    assert_eq!(polling.detector.storm_of_busy_node(polling.now), None);
 
-        let storm = fixture.detector.storm_of_busy_node(fixture.now);
-        assert_eq!(storm.is_some(), is_storm, "{messages}, {micros}");
-    }
+    let mut flooded = Fixture::new(Duration::from_micros(50));
+    flooded.request(300, 2);
+    assert!(flooded.detector.storm_of_busy_node(flooded.now).is_some());
+
+    flooded.detector.on_fault_end(flooded.now);
+    assert_eq!(flooded.detector.storm_of_busy_node(flooded.now), None);
 }
