@@ -18,6 +18,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use swelkie::ExitStatus;
+use swelkie::suite::find_builtin;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
     self, Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
@@ -43,6 +44,11 @@ pub(crate) struct Reporter {
     to_stderr: bool,
     /// `true` once the final reports are written.
     is_finished: bool,
+}
+
+/// Returns `true` for a name such as `glomers/3c`, but not for `glomers/junit.xml`.
+fn is_challenge(path: &Path) -> bool {
+    path.extension().is_none() && find_builtin(&path.to_string_lossy()).is_some()
 }
 
 impl Reporter {
@@ -104,10 +110,10 @@ impl Reporter {
         // If the user forgets the file's name, `--junit` takes the next word, which may be a suite.
         if let Some(path) = &reporter.junit
             && !reporter.is_stream
-            && has_other_contents(path)
+            && (has_other_contents(path) || is_challenge(path))
         {
             bail_usage!(
-                "--junit would overwrite {}, which is not a JUnit report\n\
+                "--junit names {}, which is not a JUnit report\n\
                  help: put the name of the report after the option, as in `--junit junit.xml`",
                 path.display()
             );

@@ -283,7 +283,7 @@ pub enum UsageError {
     #[error(
         "cannot check `{limit}`\n\
          note: this limit needs reads throughout the recovery\n\
-         note: with `{other}`, the clients read only at the end of the recovery\n\
+         note: this test has `{other}`, so it reads only at the end of the recovery\n\
          help: check this limit in a test of its own, such as a run of `swelkie test`"
     )]
     #[doc(hidden)]

@@ -14,7 +14,7 @@ impl RunSpec {
     ///
     /// An option also overrides its alternatives. For example, `builtin` overrides a default `bin`.
     /// Limits and variables [add up](Key::adds_up): each replaces only the defaults for the same
-    /// metric or variable.
+    /// metric or variable. A lower bound does not replace an upper bound, or the reverse.
     #[must_use]
     pub fn or(&self, defaults: &RunSpec) -> RunSpec {
         let mut defaults = defaults.clone();
@@ -43,7 +43,11 @@ impl RunSpec {
         });
         add_defaults(&mut spec.assert, defaults.assert.as_deref(), |text| {
             // A malformed limit has no metric. Planning rejects it.
-            Some(text.parse::<Assertion>().ok()?.name().to_owned())
+            let assertion: Assertion = text.parse().ok()?;
+            Some((
+                assertion.name().to_owned(),
+                assertion.limit().is_lower_bound(),
+            ))
         });
         add_defaults(
             &mut spec.availability,

@@ -53,6 +53,7 @@ const OMITTED_OPTIONS: &[Key] = &[
     Key::Availability,
     Key::Checker,
     Key::Model,
+    Key::ConsistencyModels,
     Key::CheckerTimeout,
     Key::Strict,
     Key::Store,

@@ -11,9 +11,9 @@ use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
 use swelkie_spec::Key;
 
-/// The options that `swelkie lab` and the other commands spell differently. Each entry has the name
+/// The options that some commands lack, or spell differently. Each entry has the name
 /// that was typed, the option that the command may have instead, and an example of its value.
-const COUNTERPARTS: [(&str, &str, &str); 9] = [
+const COUNTERPARTS: [(&str, &str, &str); 10] = [
     ("n", "node-count", "25"),
     ("trials", "stress-count", "10"),
     ("out", "store", "DIR"),
@@ -23,6 +23,7 @@ const COUNTERPARTS: [(&str, &str, &str); 9] = [
     ("test-count", "trials", "1000"),
     ("store", "out", "DIR"),
     ("contender", "bin", "PROGRAM"),
+    ("builtin", "bin", "PROGRAM"),
 ];
 
 /// The commands that measure gossip, whose options are easily confused.

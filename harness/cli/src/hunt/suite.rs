@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, bail};
 use swelkie::RunSpec;
 use swelkie::search::DRAWN_OPTIONS;
-use swelkie::suite::SuiteFile;
+use swelkie::suite::{SuiteFile, find_builtin};
 use swelkie_protocol::diagnostic::Source;
 use swelkie_spec::Key;
 
 use crate::error::usage_error;
 use crate::suite::explain_stray_word;
+use crate::terminal;
 
 /// The options that a hunt does not take from a suite file, because they describe one particular
 /// test. The hunt also leaves out most of the [`DRAWN_OPTIONS`], which it chooses at random.
@@ -44,6 +45,11 @@ pub(super) fn resolve(path: &Path, flags: &RunSpec) -> Result<RunSpec> {
 
 fn read(path: &Path) -> Result<SuiteFile> {
     let name = path.display().to_string();
+    if find_builtin(&name).is_some() && path.extension().is_none() && !path.is_file() {
+        bail!(
+            "a hunt cannot run the challenge {name}\nhelp: name its workload, as in `-w broadcast`"
+        );
+    }
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {name}"))?;
     let mut file = SuiteFile::parse(&Source::new(&name, &text)).map_err(usage_error)?;
     file.resolve_paths(path.parent().unwrap_or(Path::new("")));
@@ -57,6 +63,12 @@ fn system_under_test(file: SuiteFile) -> RunSpec {
         [test] => test.spec.clone(),
         _ => file.defaults,
     };
+
+    if spec.asserts_on(|_| true) {
+        terminal::note(
+            "a hunt checks the limits that you pass with --assert, not the limits in the file",
+        );
+    }
 
     // Keep the number of nodes, the timeout of requests and the number of client programs, because
     // the system may work only with these values.

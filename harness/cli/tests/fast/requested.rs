@@ -118,7 +118,7 @@ fn limits_and_variables_add_up() {
         "[suite]\nbudget = '1ns'\n\
          [defaults]\nworkload = 'echo'\nbin = 'false'\nenv = ['A=1', 'B=1']\n\
          availability = 'total'\nassert = ['ops.ok>1', 'ops.info<1', 'ops.latency.p50<1s']\n\
-         [[test]]\nname = 'more'\nenv = ['B=2']\nassert = ['ops.ok>2', 'ops.ok<9']\n\
+         [[test]]\nname = 'more'\nenv = ['B=2']\nassert = ['ops.ok>2', 'ops.info>=0']\n\
          [[test]]\nname = 'none'\nenv = []\nassert = []",
     );
     let line = "suite ci.toml --json --assert ops.latency.median<2s --availability majority";
@@ -126,7 +126,7 @@ fn limits_and_variables_add_up() {
 
     let more = results["tests"][0]["runs"][0]["command"].as_str().unwrap();
     let expected = "--env A=1 --env B=2 --availability total --availability majority \
-                    --assert 'ops.info<1' --assert 'ops.ok>2' --assert 'ops.ok<9' \
+                    --assert 'ops.info<1' --assert 'ops.ok>2' --assert 'ops.info>=0' \
                     --assert 'ops.latency.median<2s' --seed";
     assert!(more.contains(expected), "{more}");
     let none = results["tests"][1]["runs"][0]["command"].as_str().unwrap();
@@ -179,9 +179,12 @@ fn junit_does_not_replace_another_kind_of_file() {
     project.write("ci.toml", DEFAULTS);
     for command in ["hunt", "suite other.toml", "merge"] {
         let run = project.run(&format!("{command} --junit ci.toml"));
-        assert!(run.stderr.contains("would overwrite ci.toml"), "{run}");
+        assert!(run.stderr.contains("--junit names ci.toml"), "{run}");
         assert_eq!(project.read("ci.toml"), DEFAULTS);
     }
+
+    let run = project.run("suite --junit glomers/3c glomers/1 --builtin echo");
+    assert!(run.stderr.contains("--junit names glomers/3c"), "{run}");
 
     project.write("empty", "");
     project.run("hunt --junit empty");
@@ -201,6 +204,17 @@ fn hunt_names_the_workload_and_the_node() {
             .starts_with("echo on clusters of echo, simulated, seed 1\n"),
         "{run}"
     );
+}
+
+#[test]
+fn hunt_says_that_it_leaves_out_the_limits_of_a_file() {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        &format!("{DEFAULTS}assert = 'ops.ok < 1'\n[[test]]\nname = 'a'"),
+    );
+    let run = project.run("hunt ci.toml --seed 1 --stress-count 1 --shard 99/99");
+    assert!(run.stderr.contains("not the limits in the file"), "{run}");
 }
 
 #[test]

@@ -217,7 +217,7 @@ fn too_few_nodes(section: &RandomFaults, kind: FaultKind, node_count: usize) -> 
 fn too_little_time(section: &RandomFaults, kind: FaultKind, end: Duration) -> Diagnostic {
     let mean = exact_duration(section.interval);
     let end = exact_duration(end);
-    Diagnostic::warning(format!("no random {kind} was generated for this run"))
+    Diagnostic::warning(format!("no random {kind} fits into this run"))
         .with_span(section.span.clone())
         .with_label(format!(
             "the mean interval is {mean} and faults end at {end}"

@@ -259,7 +259,7 @@ fn run_too_short_for_nemesis_warns() {
     assert_eq!(
         warnings(&plan),
         [
-            "no random kill was generated for this run; the mean interval is 10s and faults end \
+            "no random kill fits into this run; the mean interval is 10s and faults end \
              at 2ms; there is no time for a fault to start and heal; raise --time-limit"
         ]
     );
