@@ -65,6 +65,30 @@ pub(super) fn has_faults(document: &Document) -> bool {
     !document.fault.is_empty() || document.random.is_some()
 }
 
+/// Returns how many of the `broadcasts` of a run were not accepted because their node was down or
+/// paused.
+pub(super) fn excused_broadcasts(report: &Report, broadcasts: &[OperationTable]) -> u64 {
+    let nodes = report.spec.nodes();
+    let zero = report.milestones.zero.unwrap_or_default();
+    let to_paused_nodes = broadcasts.iter().filter(|broadcast| {
+        let time = zero + broadcast.at.get_ref().0;
+        report.faults.iter().any(|fault| {
+            let mut affected = fault.affected_nodes.iter();
+            fault.scope.action == FaultKind::Pause
+                && affected.any(|&node| nodes[node] == *broadcast.node.get_ref())
+                && fault.start.is_some_and(|start| start <= time)
+                && fault.end.is_none_or(|end| time < end)
+        })
+    });
+
+    // A paused node answers late, so a pause explains a timeout, but not a refusal.
+    let metrics = &report.metrics;
+    let timeouts = metrics.count_of("ops.broadcast.info.timeout");
+    timeouts.min(to_paused_nodes.count() as u64)
+        + metrics.count_of("ops.broadcast.fail.node-down")
+        + metrics.count_of("ops.broadcast.info.node-down")
+}
+
 /// The nodes that faults stop for good, by index, each with the time of its stop, counted from the
 /// start of the operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

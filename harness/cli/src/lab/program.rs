@@ -284,7 +284,7 @@ impl Program for NodeProgram {
         // Some faults choose their targets during the run, so they may stop a node that was due to
         // receive later broadcasts. In that case, repeat the run, and send those broadcasts to
         // other nodes. The repeated run is identical up to the time of the stop.
-        let (report, after_heal) = loop {
+        let (report, after_heal, broadcasts) = loop {
             let broadcasts = stopped.broadcasts(&nodes, self.interval, seed);
             set_schedule(&mut spec, cell, broadcasts.clone()).map_err(RunError::from)?;
 
@@ -308,7 +308,7 @@ impl Program for NodeProgram {
 
             stopped.add_observed(&schedule, &report);
             if stopped.broadcasts(&nodes, self.interval, seed) == broadcasts {
-                break (report, after_heal);
+                break (report, after_heal, broadcasts);
             }
         };
 
@@ -316,7 +316,8 @@ impl Program for NodeProgram {
             before_heal: spec.time_limit() - self.load(),
             after_heal,
         };
-        let Some(run) = measure(&report, wait, cell, &stopped) else {
+        let excused = faults::excused_broadcasts(&report, &broadcasts);
+        let Some(run) = measure(&report, wait, cell, &stopped, excused) else {
             let assignment = format!("{}={value}", self.parameter);
             return Err(Box::new(FailedRun { assignment, spec }));
         };
@@ -338,7 +339,14 @@ struct Wait {
 }
 
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
-fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> Option<ProgramRun> {
+/// `excused` is the number of values that a fault kept the nodes from accepting.
+fn measure(
+    report: &Report,
+    wait: Wait,
+    cell: &Cell,
+    stopped: &StoppedNodes,
+    excused: u64,
+) -> Option<ProgramRun> {
     if report.validity != Validity::Valid && !report.only_lost_values() {
         return None;
     }
@@ -349,14 +357,9 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
     let acknowledged = metrics.count_of(&format!("{WORKLOAD}.acknowledged-count"));
     let reached_all = acknowledged - lost.as_f64() as u64;
 
-    // A fault can keep a node from accepting a value, which then need not reach any node. Without
-    // that excuse, a refused value counts as lost, or a node could meet any target by refusing.
-    let had_fault = report.faults.iter().any(|fault| fault.affected > 0);
-    let required = if had_fault {
-        acknowledged
-    } else {
-        VALUES_PER_RUN
-    };
+    // A value that is refused without an excuse counts as lost. Otherwise, a node could meet any
+    // target by refusing.
+    let required = VALUES_PER_RUN.saturating_sub(excused).max(acknowledged);
 
     // The nodes count as still sending if they sent anything in the second half of the wait.
     // Looking only at the last instant would miss a node with a slow timer.
@@ -378,7 +381,7 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
         median_time: report.time_to_all(None, "p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
-        met_fault: sets_network || had_fault,
+        met_fault: sets_network || report.faults.iter().any(|fault| fault.affected > 0),
         has_stopped_nodes: !stopped.is_empty(),
         wait: total_wait,
         work: report.run.events.total,

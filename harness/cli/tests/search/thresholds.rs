@@ -239,14 +239,36 @@ fn values_need_not_reach_a_node_that_is_stopped_for_good() {
 fn values_that_were_given_to_a_node_that_was_down_are_not_lost() {
     let project = Project::new();
     project.write_node("node", "flood-retry");
-    project.write(
-        "down.toml",
-        "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nfor = '500ms'",
-    );
-    let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
+    // The pause lasts longer than a client waits.
+    for keys in ["kind = 'kill'\nfor = '500ms'", "kind = 'pause'\nfor = '7s'"] {
+        project.write("down.toml", &format!("[[fault]]\ntargets = 'n0'\n{keys}"));
+        let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
 
-    assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-    assert!(search.stdout.contains("did not accept"), "{search}");
+        assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+        assert!(search.stdout.contains("did not accept"), "{search}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn fault_does_not_excuse_the_refusals_of_a_running_node() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    for keys in [
+        "kind = 'kill'\nat = '900ms'",
+        "kind = 'pause'\nat = '10ms'\nfor = '1s'",
+        "kind = 'partition'\nat = '500ms'\nfor = '100ms'",
+    ] {
+        project.write("fault.toml", &format!("[[fault]]\ntargets = 'n0'\n{keys}"));
+        let search = project.run(
+            "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 \
+             --faults fault.toml -- picky.py {k}",
+        );
+
+        let reached = row(&search.stdout, "k=2")[1].trim_end_matches('%');
+        assert!(reached.parse::<f64>().unwrap() < 30.0, "{search}");
+        assert!(search.stdout.contains("refused them"), "{search}");
+    }
 }
 
 #[test]

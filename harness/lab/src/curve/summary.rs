@@ -391,7 +391,7 @@ impl Curve {
             notes.push("Some values count as lost because the nodes refused them, or were too slow for --rate.");
         }
         if self.all_runs().any(|run| run.required < VALUES_PER_RUN) {
-            notes.push("In runs with faults, the nodes did not accept every value. The table counts only the values that they accepted.");
+            notes.push("The table leaves out the values that a node did not accept because it was down or paused.");
         }
 
         let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();
