@@ -161,6 +161,17 @@ fn answer_and_rings(options: &str) -> (String, Vec<usize>) {
 }
 
 #[test]
+#[ignore = "slow"]
+fn tie_of_some_contenders_is_told_apart_from_a_tie_of_all() {
+    let (answer, _) = answer_and_rings(
+        "--builtin flood --builtin hop-limit:hops=9 --builtin sample:probability=1,back=yes",
+    );
+    let expected = "flood and hop-limit:hops=9 share the lead in messages, \
+                    but all 3 are too close to rank by median latency.";
+    assert!(answer.ends_with(expected), "{answer}");
+}
+
+#[test]
 fn contenders_that_lose_equally_many_values_are_ranked() {
     // Both lose about a fifth of the values, because of messages that the network drops.
     let (answer, _) = answer_and_rings(
