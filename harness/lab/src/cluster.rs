@@ -27,6 +27,9 @@ use super::members::Members;
 use super::transport::{Admission, NetworkTransport, Rounds, Transport};
 use super::trial::{EndReason, Trial};
 
+/// The number of silent cycles after which the rumors have [died out](EndReason::DiedOut).
+const SILENT_CYCLES: u32 = 20;
+
 /// A cluster whose nodes all run the same strategy.
 pub struct Cluster {
     simulation: Simulation,
@@ -88,6 +91,7 @@ impl Cluster {
                 origins: Seed(0).rng(),
                 horizon: Time::ZERO + conditions.horizon,
                 is_endless: conditions.is_endless,
+                until_died_out: conditions.until_died_out,
                 idle_ns: conditions.idle.map(|timeout| (Time::ZERO + timeout).0),
             },
             transport,
@@ -123,6 +127,8 @@ struct Simulation {
     horizon: Time,
     /// See [`Conditions::is_endless`].
     is_endless: bool,
+    /// See [`Conditions::until_died_out`].
+    until_died_out: bool,
     /// The time without rumor traffic after which a trial ends, in nanoseconds.
     idle_ns: Option<u64>,
 }
@@ -182,6 +188,7 @@ impl Simulation {
 
     /// Processes events until the cluster is quiescent or a stop condition is met.
     fn run_to_end(&mut self, transport: &mut impl Transport, stop: &AtomicBool) -> EndReason {
+        let mut cycle_end = Time::ZERO;
         while !self.members.counters.finished {
             let fault_due = transport.next_fault_time();
             let broadcast_due = self.next_broadcast_time();
@@ -195,6 +202,12 @@ impl Simulation {
             }
             if self.is_endless && fault_due > self.horizon && self.members.counters.is_complete() {
                 return EndReason::ReachedAll;
+            }
+            if self.members.counters.silent_cycles > SILENT_CYCLES
+                && !self.members.counters.is_complete()
+                && (self.until_died_out || next > self.horizon)
+            {
+                return EndReason::DiedOut;
             }
             if next > self.horizon || stop.load(Ordering::Relaxed) {
                 return EndReason::Horizon;
@@ -216,6 +229,13 @@ impl Simulation {
             {
                 self.members.fire(timer);
                 self.send(transport, timer.node);
+
+                // Count no cycles while a fault or a broadcast may still revive the rumors.
+                if next >= cycle_end && fault_due.min(broadcast_due) == Time::MAX {
+                    let last_due = transport.last_due().max(self.members.timers.last_due());
+                    cycle_end = last_due.unwrap_or(next);
+                    self.members.counters.silent_cycles += 1;
+                }
             }
         }
         self.members.counters.end_reason()

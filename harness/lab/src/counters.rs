@@ -20,14 +20,6 @@ use super::trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
 /// number of nodes.
 const NO_GOAL: u32 = u32::MAX;
 
-/// The rumors have died out once this many timers per node have fired without a rumor being sent.
-/// Unlike a duration, a count of timers fits both fast and slow strategies.
-const SILENT_TIMERS_PER_NODE: u64 = 10;
-
-/// The silence must also last this many times the latency, because on a slow network, many timers
-/// fire while a rumor or a request for it is still in flight.
-const SILENT_HOPS: u32 = 10;
-
 /// The running measurements of a trial.
 #[derive(Clone, Debug)]
 pub(crate) struct Counters {
@@ -36,10 +28,8 @@ pub(crate) struct Counters {
     pub finished: bool,
     /// The last time at which a rumor was broadcast or sent.
     pub last_activity: Time,
-    /// The number of timers that have fired since `last_activity`.
-    silent_timers: u64,
-    /// The shortest time after `last_activity` at which the rumors can count as having died out.
-    min_silence: Duration,
+    /// The number of [cycles](EndReason::DiedOut) that have begun since `last_activity`.
+    pub silent_cycles: u32,
     /// The limit on messages sent and on timers fired.
     max_events: u64,
     /// The limit on messages in flight.
@@ -101,13 +91,11 @@ impl Counters {
                 met_fault: false,
                 end_reason: EndReason::Quiescent,
                 is_cut_off: false,
-                has_died_out: false,
                 end_time: Time::ZERO,
             },
             finished: false,
             last_activity: Time::ZERO,
-            silent_timers: 0,
-            min_silence: conditions.latency.mean.saturating_mul(SILENT_HOPS),
+            silent_cycles: 0,
             max_events: conditions.max_events,
             max_in_flight: conditions.max_in_flight,
             stopped: Vec::new(),
@@ -135,6 +123,7 @@ impl Counters {
         self.stopped.clear();
         self.finished = false;
         self.last_activity = Time::ZERO;
+        self.silent_cycles = 0;
         self.rumors.clear();
         self.incomplete_rumors = rumors as u32;
         self.load.fill(Load::default());
@@ -149,7 +138,7 @@ impl Counters {
         }
 
         self.last_activity = now;
-        self.silent_timers = 0;
+        self.silent_cycles = 0;
         let rumor = Rumor(self.rumors.len() as u32);
         self.rumors.push(RumorProgress {
             reached: 0,
@@ -315,7 +304,7 @@ impl Counters {
         if multicast.rumors > 0 {
             traffic.rumor_messages += count;
             self.last_activity = now;
-            self.silent_timers = 0;
+            self.silent_cycles = 0;
         }
 
         // A duplicated message is sent once but received twice, hence the saturation.
@@ -353,7 +342,6 @@ impl Counters {
     /// Records that a timer fired.
     pub(crate) fn record_timer(&mut self) {
         self.trial.traffic.timers += 1;
-        self.silent_timers += 1;
         self.finished |= self.trial.traffic.timers > self.max_events;
     }
 
@@ -371,9 +359,6 @@ impl Counters {
         self.trial.end_reason = end;
         self.trial.is_cut_off = is_cut_off;
         self.trial.end_time = now;
-        self.trial.has_died_out = self.rumors.len() == self.trial.rumors.len()
-            && now.since(self.last_activity) >= self.min_silence
-            && self.silent_timers > SILENT_TIMERS_PER_NODE * u64::from(self.trial.nodes);
 
         for (reach, progress) in self.trial.rumors.iter_mut().zip(&self.rumors) {
             reach.is_rejected = reach.origin.is_none();

@@ -97,6 +97,14 @@ impl Ineffective {
     }
 }
 
+/// Returns the `value` of the condition `name`, marked as in `grid (no effect)` if necessary.
+pub(crate) fn with_mark(ineffective: &[Ineffective], name: &str, value: &str) -> String {
+    match ineffective.iter().find(|condition| condition.name == name) {
+        Some(condition) => format!("{value} {}", condition.mark()),
+        None => value.to_owned(),
+    }
+}
+
 /// Explains the [mark](Ineffective::mark), as in `clocks (no effect): the strategy has no rounds`.
 impl fmt::Display for Ineffective {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {

@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
 use super::cell::Cell;
-use super::effect::Ineffective;
+use super::effect::{Ineffective, with_mark};
 use super::estimate::{Agreement, Estimate, ExpectedValue};
 use super::interval::Confidence;
 use super::measure::{Measurements, Metric, Scale};
 use super::sweep::Number;
 
 /// The version of the result format and of the simulation. Older results are not reused.
-pub const VERSION: u32 = 12;
+pub const VERSION: u32 = 13;
 
 /// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -97,23 +97,11 @@ impl CellResult {
         Some(value)
     }
 
-    /// Returns the `value` of the condition `name`, marked as in `grid (no effect)` if necessary.
-    pub(crate) fn with_mark(&self, name: &str, value: &str) -> String {
-        match self
-            .ineffective
-            .iter()
-            .find(|condition| condition.name == name)
-        {
-            Some(condition) => format!("{value} {}", condition.mark()),
-            None => value.to_owned(),
-        }
-    }
-
     /// Formats the labels on one line.
     pub(crate) fn format_labels(&self) -> String {
         let labels = self.labels.iter();
         labels
-            .map(|(name, value)| format!("{name} {}", self.with_mark(name, value)))
+            .map(|(name, value)| format!("{name} {}", with_mark(&self.ineffective, name, value)))
             .join(", ")
     }
 
@@ -132,7 +120,7 @@ impl CellResult {
         let while_spreading = cut_off.reached_all + cut_off.horizon + storms;
         match metric {
             Metric::MessagesPerNode | Metric::MessagesPerBroadcast | Metric::BytesPerBroadcast => {
-                while_spreading + cut_off.idle > 0
+                while_spreading + cut_off.idle + cut_off.died_out > 0
             }
             // These counts are complete after an idle timeout, because no more rumors were being
             // sent.

@@ -10,7 +10,7 @@ use crate::experiment::parameter_label;
 use crate::measure::Metric;
 
 /// The quantity that an experiment's key `x` puts on the x axis of its charts.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum XAxis {
     /// The name of a condition, a strategy parameter or a variable.

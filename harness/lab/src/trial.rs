@@ -73,9 +73,6 @@ pub struct Trial {
     pub end_reason: EndReason,
     /// `true` if messages, timers or broadcasts were still pending at the end.
     pub is_cut_off: bool,
-    /// `true` if the nodes kept running after the last broadcast, but had long stopped sending
-    /// rumors when the trial ended.
-    pub has_died_out: bool,
     /// The time of the last event.
     pub end_time: Time,
 }
@@ -89,6 +86,11 @@ pub enum EndReason {
     Idle,
     /// All accepted rumors reached all nodes, and the trial was configured to end at that point.
     ReachedAll,
+    /// A node lacks a rumor, but none was sent for many cycles after the last broadcast and fault.
+    ///
+    /// A *cycle* lasts until all messages and timers that were pending at its start are due. Unlike
+    /// a fixed duration, it grows with slow timers, delays and queues.
+    DiedOut,
     /// The next event was after the horizon.
     Horizon,
     /// The trial exceeded its limit on messages or timers.

@@ -87,7 +87,7 @@ impl<T> Queue<T> {
 
     /// Returns the due time of the last item. No item in the wheel is due after the FIFO's tail.
     #[must_use]
-    pub(crate) fn last_due(&self) -> Option<Time> {
+    pub fn last_due(&self) -> Option<Time> {
         let last = self.fifo.back().or(self.first.back());
         last.map(|entry| Time(entry.due))
     }

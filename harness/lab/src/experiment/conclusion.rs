@@ -61,12 +61,8 @@ pub fn authors_note(experiment: &Experiment) -> Option<String> {
 /// Returns a sentence or two that summarize `cells`, or `None` if there are none.
 #[must_use]
 pub fn of_cells(cells: &[CellResult]) -> Option<String> {
-    if cells
-        .iter()
-        .map(|cell| cell.trials() - cell.measurements.empty)
-        .max()?
-        == 0
-    {
+    let outcomes = cells.iter().map(|cell| cell.measurements.reached.len());
+    if outcomes.max()? == 0 {
         return Some("Nothing was measured, because no node accepted a value.".to_owned());
     }
     let summary = recommend(cells).or_else(|| summarize(cells))?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
 use swelkie_protocol::Seed;
-use swelkie_protocol::diagnostic::{Diagnostic, Spanned, did_you_mean};
+use swelkie_protocol::diagnostic::{Diagnostic, Spanned};
 use swelkie_protocol::units::parse_fraction;
 
 use super::file::{Block, SearchBlock, Values};
@@ -106,7 +106,7 @@ pub(super) fn x_axis(
     }
 
     let numbers = cells.iter().flat_map(|cell| &cell.numbers);
-    let mut names: Vec<&str> = numbers.flat_map(Number::names).unique().collect();
+    let names: Vec<&str> = numbers.flat_map(Number::names).unique().collect();
     if names.contains(&name.as_str()) {
         return Ok(XAxis::Setting(name.clone()));
     }
@@ -114,17 +114,11 @@ pub(super) fn x_axis(
         return Ok(XAxis::Metric(metric));
     }
 
-    let expected = format!(
-        "expected a metric, or a numeric setting: {}",
-        names.join(", ")
-    );
-    for metric in Metric::all() {
-        names.push(metric.name());
-    }
+    let help = format!("the numbers in this experiment are: {}", names.join(", "));
     Err(loader
         .error(x.span(), format!("invalid value `{name}` for `x`"))
-        .with_label(expected)
-        .with_suggestion(did_you_mean(name, names)))
+        .with_label("expected a metric, or a number that the experiment sets")
+        .with_help(help))
 }
 
 /// Returns the expected values of `cell` in a form that can be ordered.

@@ -11,7 +11,7 @@ use swelkie_workloads::topology::Shape;
 
 use crate::Milestone;
 use crate::cell::STRATEGY;
-use crate::effect::Ineffective;
+use crate::effect::{Ineffective, with_mark};
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::{CutOff, Metric};
@@ -138,9 +138,7 @@ fn label_columns(results: &[(&Labels, &[Ineffective])]) -> Table {
     for &(labels, ineffective) in results {
         let mut row = label_values(&headers, &[labels.as_slice(), &constants].concat());
         for (name, value) in headers.iter().zip(&mut row) {
-            if let Some(condition) = ineffective.iter().find(|condition| condition.name == *name) {
-                *value = format!("{value} {}", condition.mark());
-            }
+            *value = with_mark(ineffective, name, value);
         }
         rows.push(row);
     }
@@ -210,16 +208,12 @@ fn add_results(table: &mut Table, results: &[CellResult], metrics: &[Metric], fo
 
     for (row, result) in table.rows.iter_mut().zip(results) {
         if has_series {
-            row.insert(
-                0,
-                text::printable(result.series.as_deref().unwrap_or_default()),
-            );
+            let series = result.series.as_deref().unwrap_or_default();
+            row.insert(0, text::printable(series));
         }
-        row.extend(
-            metrics
-                .iter()
-                .map(|&metric| format_cell(result, metric, format)),
-        );
+        for &metric in metrics {
+            row.push(format_cell(result, metric, format));
+        }
     }
 }
 
@@ -305,11 +299,13 @@ fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
         let CutOff {
             reached_all,
             idle,
+            died_out,
             horizon,
         } = cell.measurements.cut_off;
         for (cause, trials) in [
             ("when all nodes had the values", reached_all),
             ("at the `idle` timeout", idle),
+            ("after the values had stopped spreading", died_out),
             ("at the time limit", horizon),
         ] {
             if trials > 0 && !causes.contains(&cause) {

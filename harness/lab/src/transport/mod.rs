@@ -34,6 +34,9 @@ pub(crate) trait Transport {
     /// Returns the due time of the next message, or [`Time::MAX`] if none is in flight.
     fn next_due(&self) -> Time;
 
+    /// Returns the due time of the last message in flight.
+    fn last_due(&self) -> Option<Time>;
+
     /// Applies the pending effects of `from`: sends its messages and sets its timers.
     fn send(&mut self, members: &mut Members, from: Peer);
 

@@ -191,6 +191,10 @@ impl Transport for NetworkTransport {
         self.network.next_deadline().unwrap_or(Time::MAX)
     }
 
+    fn last_due(&self) -> Option<Time> {
+        self.network.last_deadline()
+    }
+
     /// Stores the records of `from`, and passes the messages that it has just sent to the network.
     fn send(&mut self, members: &mut Members, from: Peer) {
         let Members {

@@ -47,10 +47,9 @@ impl Axis {
 
     /// Creates a linear axis that starts at zero and covers the finite `values`.
     pub(super) fn from_zero(values: impl Iterator<Item = f64>) -> Axis {
-        let max = values
-            .filter(|value| PLOTTABLE.contains(value))
-            .reduce(f64::max);
-        Axis::linear(0.0..max.unwrap_or(1.0) * (1.0 + LINEAR_MARGIN))
+        let (_, max) = extremes(values);
+        let end = if max > 0.0 { max } else { 1.0 };
+        Axis::linear(0.0..end * (1.0 + LINEAR_MARGIN))
     }
 
     /// Creates a logarithmic axis that covers `values`. Zero gets a tick below all other values.
@@ -77,11 +76,7 @@ impl Axis {
     /// The axis is logarithmic if the values differ by a large factor. A linear axis starts at zero
     /// unless all values are far from zero.
     pub(super) fn fit(values: impl Iterator<Item = f64>) -> Axis {
-        let (min, max) = values
-            .filter(|value| *value == 0.0 || PLOTTABLE.contains(&value.abs()))
-            .fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), value| {
-                (min.min(value), max.max(value))
-            });
+        let (min, max) = extremes(values);
 
         // Each range has a small margin, so that no marker is cut off at the edge.
         if min > max {
@@ -97,9 +92,8 @@ impl Axis {
     }
 
     /// Creates a linear axis that just covers `values`, of which at least one is not NaN.
-    pub(super) fn tight(values: impl Iterator<Item = f64> + Clone) -> Axis {
-        let min = values.clone().fold(f64::INFINITY, f64::min);
-        let max = values.fold(f64::NEG_INFINITY, f64::max);
+    pub(super) fn tight(values: impl Iterator<Item = f64>) -> Axis {
+        let (min, max) = extremes(values);
         let margin = if min < max {
             (max - min) * LINEAR_MARGIN
         } else {
@@ -111,8 +105,7 @@ impl Axis {
     /// Creates a [tight](Axis::tight) axis, which is logarithmic if one large value would otherwise
     /// crowd the small ones into a corner.
     pub(super) fn compact(values: impl Iterator<Item = f64> + Clone) -> Axis {
-        let min = values.clone().fold(f64::INFINITY, f64::min);
-        let max = values.clone().fold(f64::NEG_INFINITY, f64::max);
+        let (min, max) = extremes(values.clone());
         if min <= 0.0 || max / min < COMPACT_RATIO {
             return Axis::tight(values);
         }
@@ -144,11 +137,8 @@ impl Ranged for Axis {
     fn key_points<Hint: KeyPointHint>(&self, hint: Hint) -> Vec<f64> {
         if self.has_zero {
             let positive = self.range.start * ZERO_GAP..self.range.end;
-            [
-                vec![0.0],
-                logarithmic_ticks(&positive, hint.max_num_points()),
-            ]
-            .concat()
+            let ticks = logarithmic_ticks(&positive, hint.max_num_points());
+            [vec![0.0], ticks].concat()
         } else if self.logarithmic {
             logarithmic_ticks(&self.range, hint.max_num_points())
         } else {
@@ -159,6 +149,13 @@ impl Ranged for Axis {
     fn range(&self) -> Range<f64> {
         self.range.clone()
     }
+}
+
+/// Returns the least and the greatest of the plottable `values`, or `(∞, -∞)` if there are none.
+fn extremes(values: impl Iterator<Item = f64>) -> (f64, f64) {
+    let plottable = values.filter(|value| *value == 0.0 || PLOTTABLE.contains(&value.abs()));
+    let extremes = plottable.minmax().into_option();
+    extremes.unwrap_or((f64::INFINITY, f64::NEG_INFINITY))
 }
 
 /// Returns up to `limit` round numbers in `range`, which is positive.

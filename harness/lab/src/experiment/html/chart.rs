@@ -128,8 +128,6 @@ pub(super) enum Kind {
     Measured,
     /// A colored line with error bars, and with one of the [`MARKERS`].
     Sweep,
-    /// Like `Baseline`, but with dashes whose spacing differs from that of other series.
-    Level,
     /// A colored line without dots.
     Line,
     /// Colored dots and error bars without a line.
@@ -202,7 +200,7 @@ impl Chart {
             x_label: x_label.to_owned(),
             y_label: y_label.to_owned(),
             x: Axis::fit(points.clone().map(|point| point.x)),
-            y: Axis::fit(points.map(|point| point.y)),
+            y: Axis::fit(points.flat_map(|point| [point.low, point.high])),
             series,
             labels: Vec::new(),
             bands: Vec::new(),
@@ -222,13 +220,6 @@ impl Chart {
         self
     }
 
-    /// Fits the y axis to the error bars too. They must be finite.
-    pub(super) fn with_whole_error_bars(mut self) -> Chart {
-        let points = self.series.iter().flat_map(|series| &series.points);
-        self.y = Axis::fit(points.flat_map(|point| [point.low, point.high]));
-        self
-    }
-
     /// Makes both axes linear, and no longer than the points need. There must be a measured point.
     pub(super) fn with_tight_axes(mut self) -> Chart {
         let points = self.series.iter().flat_map(|series| &series.points);
@@ -245,6 +236,7 @@ impl Chart {
     }
 
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
+    /// Series with the same name share an entry, unless they were given different colors.
     pub(super) fn render(&self) -> Markup {
         let svg = svg(SIZE, |canvas| self.draw(canvas));
         let mut points = self.series.iter().flat_map(|series| &series.points);
@@ -254,13 +246,13 @@ impl Chart {
                 figcaption { (self.title) }
                 div role="img" aria-label=(self.title) { (svg) }
                 ul {
-                    @for (series, index) in self.colored_series() {
+                    @for (series, index) in self.colored_series().unique_by(|(series, _)| (&series.name, series.color)) {
                         @let RGBColor(red, green, blue) = PALETTE[index];
                         @let marker = (series.kind == Kind::Sweep).then_some(MARKERS[index % MARKERS.len()].0);
                         @if matches!(series.kind, Kind::Reference | Kind::Rings) {
                             li.reference { (series.name) }
                         } @else {
-                            li.baseline[matches!(series.kind, Kind::Baseline | Kind::Level)]
+                            li.baseline[series.kind == Kind::Baseline]
                                 .line[series.kind == Kind::Line] data-marker=[marker]
                                 style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         }
@@ -308,10 +300,10 @@ impl Chart {
             ];
             Rectangle::new(corners, BLACK.mix(0.12).filled())
         }))?;
-        // Draw the dashed levels last, because a solid line at the same height would hide them.
+        // Draw the baselines last, because a solid line at the same height would hide them.
         let layers = self
             .colored_series()
-            .sorted_by_key(|(series, _)| series.kind == Kind::Level);
+            .sorted_by_key(|(series, _)| series.kind == Kind::Baseline);
         for (series, color) in layers {
             self.draw_series(&mut chart, series, color)?;
         }
@@ -349,14 +341,10 @@ impl Chart {
             Kind::Measured | Kind::Sweep | Kind::Line => {
                 chart.draw_series(LineSeries::new(positions.clone(), stroke))?;
             }
-            Kind::Baseline | Kind::Level => {
+            Kind::Baseline => {
                 let ends = [self.x.range.start, self.x.range.end].map(|x| (x, points[0].y));
-                let widening = if series.kind == Kind::Level {
-                    2 * index as i32
-                } else {
-                    0
-                };
-                let gap = DASH_GAP + widening;
+                // Vary the gaps, so that baselines at the same height do not hide each other.
+                let gap = DASH_GAP + 2 * (index % MARKERS.len()) as i32;
                 chart.draw_series(DashedLineSeries::new(ends, 3 * DASH_LENGTH, gap, stroke))?;
             }
             Kind::Reference => {
@@ -394,7 +382,7 @@ impl Chart {
                         .collect();
                     area.draw(&(EmptyElement::at((x, y)) + PathElement::new(outline, stroke)))?;
                 }
-                Kind::Line | Kind::Baseline | Kind::Level => {}
+                Kind::Line | Kind::Baseline => {}
             }
 
             let arrows = [ARROW, ARROW.map(|(x, y)| (y, -x))];

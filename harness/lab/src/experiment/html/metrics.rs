@@ -15,18 +15,17 @@ use crate::sweep::{Unit, XAxis};
 
 /// Renders a figure for each of the `metrics` that was measured, apart from one on the x axis.
 pub(super) fn figures(cells: &[CellResult], metrics: &[Metric], x: Option<&XAxis>) -> Vec<Markup> {
-    let (swept, x_metric) = match x {
-        Some(XAxis::Setting(name)) => (Some(name.as_str()), None),
-        Some(XAxis::Metric(metric)) => (rows::swept_name(cells), Some(*metric)),
-        None => (rows::swept_name(cells), None),
+    let swept = match x {
+        Some(XAxis::Setting(name)) => Some(name.as_str()),
+        _ => rows::swept_name(cells),
     };
     let groups = rows::group(cells, swept);
 
     metrics
         .iter()
-        .filter(|&&metric| Some(metric) != x_metric)
+        .filter(|&&metric| x != Some(&XAxis::Metric(metric)))
         .filter(|&&metric| table::measured_values(cells, metric).next().is_some())
-        .map(|&metric| match lines(&groups, metric, x_metric) {
+        .map(|&metric| match lines(&groups, metric, x) {
             Some(chart) => chart.render(),
             None => bars(&groups, metric),
         })
@@ -36,11 +35,8 @@ pub(super) fn figures(cells: &[CellResult], metrics: &[Metric], x: Option<&XAxis
 /// Returns a cell of the table as a point without an x. A share becomes a percentage.
 fn measured(cell: &CellResult, metric: Metric) -> Option<Point> {
     let scale = if metric.is_fraction() { 100.0 } else { 1.0 };
-    Some(scaled_point(
-        f64::NAN,
-        &cell.estimate(metric, Confidence::P95)?,
-        scale,
-    ))
+    let estimate = cell.estimate(metric, Confidence::P95)?;
+    Some(scaled_point(f64::NAN, &estimate, scale))
 }
 
 /// Returns the axis of `metric`, which covers all error bars, and the label of that axis.
@@ -59,17 +55,14 @@ fn metric_axis(groups: &[Group], metric: Metric) -> (Axis, String) {
 }
 
 /// Returns the axis of the swept number and its label, or `None` if no row has that number.
-fn swept_axis(groups: &[Group]) -> Option<(Axis, String)> {
-    let numbers = groups
-        .iter()
-        .flat_map(|group| &group.rows)
-        .filter_map(|(number, _)| *number);
+fn swept_axis(groups: &[Group], x: Option<&XAxis>) -> Option<(Axis, String)> {
+    let rows = groups.iter().flat_map(|group| &group.rows);
+    let numbers = rows.filter_map(|(number, _)| *number);
     let values = numbers.clone().map(|number| number.value());
-    let name = numbers
-        .clone()
-        .map(|number| &number.name)
-        .unique()
-        .join(" or ");
+    let name = match x {
+        Some(XAxis::Setting(name)) => name.clone(),
+        _ => numbers.clone().map(|each| &each.name).unique().join(" or "),
+    };
     let unit = match numbers.clone().next()?.unit {
         Unit::Nodes => return Some((Axis::logarithmic(values), name)),
         Unit::Count => "",
@@ -81,12 +74,12 @@ fn swept_axis(groups: &[Group]) -> Option<(Axis, String)> {
     Some((Axis::from_zero(values), name + unit))
 }
 
-/// Charts `metric` against `x_metric`, or else against the swept number if there is one.
-pub(super) fn lines(groups: &[Group], metric: Metric, x_metric: Option<Metric>) -> Option<Chart> {
+/// Charts `metric` against the metric that `x` names, or else against the swept number if there is one.
+pub(super) fn lines(groups: &[Group], metric: Metric, x: Option<&XAxis>) -> Option<Chart> {
     let (y_axis, y_label) = metric_axis(groups, metric);
-    let (x_axis, x_label) = match x_metric {
-        Some(x_metric) => metric_axis(groups, x_metric),
-        None => swept_axis(groups)?,
+    let (x_axis, x_label) = match x {
+        Some(&XAxis::Metric(x_metric)) => metric_axis(groups, x_metric),
+        _ => swept_axis(groups, x)?,
     };
 
     let mut series = Vec::new();
@@ -97,20 +90,16 @@ pub(super) fn lines(groups: &[Group], metric: Metric, x_metric: Option<Metric>) 
             let Some(mut point) = measured(cell, metric) else {
                 continue;
             };
-            point.is_lower_bound = [
-                x_metric.is_some_and(|x_metric| cell.is_lower_bound(x_metric)),
-                cell.is_lower_bound(metric),
-            ];
-            if let Some(x_metric) = x_metric {
+            point.is_lower_bound[1] = cell.is_lower_bound(metric);
+            if let Some(&XAxis::Metric(x_metric)) = x {
+                point.is_lower_bound[0] = cell.is_lower_bound(x_metric);
                 points.extend(measured(cell, x_metric).map(|x| Point { x: x.y, ..point }));
             } else if let Some(number) = number {
-                points.push(Point {
-                    x: number.value(),
-                    ..point
-                });
+                point.x = number.value();
+                points.push(point);
             } else {
                 let name = format!("{name}: {}", format_cell(cell, metric, format_brief));
-                series.push(Series::new(Kind::Level, &name, vec![point]).with_color(color));
+                series.push(Series::new(Kind::Baseline, &name, vec![point]).with_color(color));
             }
         }
         series.push(Series::new(Kind::Sweep, &name, points).with_color(color));

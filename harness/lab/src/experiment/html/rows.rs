@@ -6,6 +6,7 @@ use itertools::Itertools as _;
 use swelkie_nodes::registry::{assignments, with_parameter};
 
 use crate::cell::STRATEGY;
+use crate::effect::with_mark;
 use crate::experiment::table;
 use crate::result::CellResult;
 use crate::sweep::Number;
@@ -66,7 +67,7 @@ pub(super) fn group<'a>(cells: &'a [CellResult], swept: Option<&str>) -> Vec<Gro
                     Some((_, shape)) if header == "latency" => format!("{SWEPT} {shape}"),
                     _ => SWEPT.to_owned(),
                 };
-                *text = cell.with_mark(header, text);
+                *text = with_mark(&cell.ineffective, header, text);
             }
         }
 
@@ -97,10 +98,8 @@ pub(super) fn group<'a>(cells: &'a [CellResult], swept: Option<&str>) -> Vec<Gro
 fn strategy_without(cell: &CellResult, numbers: &[&Number]) -> String {
     let mut spec = cell.condition(STRATEGY).unwrap_or_default().to_owned();
     for (name, value) in assignments(&cell.strategy) {
-        let is_swept = numbers
-            .iter()
-            .any(|number| number.parameter.as_deref() == Some(name));
-        let shown = if is_swept {
+        let mut swept = numbers.iter().filter_map(|each| each.parameter.as_ref());
+        let shown = if swept.any(|each| each == name) {
             SWEPT
         } else {
             value.unwrap_or_default()

@@ -81,30 +81,16 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
     let y = Axis::tight([bottom, 100.0].into_iter());
 
     let target = curve.target();
+    let target_name = format!("target {}", exact_fraction(target));
+    let line_name = format!("{SAMPLING}, from low to high probability");
+    let rings_name = format!("{SAMPLING} with a fixed fanout");
+    let dots_name = "your node; a bar shows the margin of error";
     let series = vec![
-        Series::new(
-            Kind::Line,
-            &format!("{SAMPLING}, from low to high probability"),
-            other_line,
-        )
-        .with_color(SAMPLING_COLOR),
-        Series::new(
-            Kind::Rings,
-            &format!("{SAMPLING} with a fixed fanout"),
-            rings,
-        ),
-        Series::new(
-            Kind::Scattered,
-            "your node; a bar shows the margin of error",
-            dots,
-        )
-        .with_color(PROGRAM_COLOR),
+        Series::new(Kind::Line, &line_name, other_line).with_color(SAMPLING_COLOR),
+        Series::new(Kind::Rings, &rings_name, rings),
+        Series::new(Kind::Scattered, dots_name, dots).with_color(PROGRAM_COLOR),
         Series::new(Kind::Scattered, FLOODING, Vec::from_iter(flooding)).with_color(FLOODING_COLOR),
-        Series::baseline(
-            &format!("target {}", exact_fraction(target)),
-            target * 100.0,
-        )
-        .with_color(GRAY),
+        Series::baseline(&target_name, target * 100.0).with_color(GRAY),
     ];
 
     let title = "Reliability against cost. At the same height, further left is cheaper.";

@@ -153,6 +153,12 @@ fn legend_names_the_settings_in_which_series_differ() {
             ["uplink not set", "uplink 1MB/s"],
         ),
         (
+            "x = 'peers told'\n[defaults]\nstrategy = 'sample:fanout={peers told}'\n\
+             vary.'peers told' = [1, 2]\nnodes = [3, 4]",
+            "peers told",
+            ["nodes 3", "nodes 4"],
+        ),
+        (
             "x = 'loss'\n\
              cells = [{ label = 'mine', strategy = 'flood', nodes = [3, 4], loss = '1%' }]",
             "loss (%)",
@@ -172,6 +178,30 @@ fn legend_names_the_settings_in_which_series_differ() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn legend_of_thresholds_repeats_nothing() {
+    let (experiment, _) = run_experiment(
+        "[[threshold]]\nparameter = 'fanout'\ntarget = [0.5, 0.8]\ntrials = 100\n\
+         conditions = { strategy = 'sample:fanout={fanout}', nodes = [3, 4] }",
+    );
+    let control = Control {
+        jobs: 1,
+        stop: &AtomicBool::new(false),
+        progress: &|_| {},
+    };
+    let mut thresholds = Vec::new();
+    for search in &experiment.searches {
+        let outcome = search.run(experiment.seed, control, &|_| {});
+        thresholds.extend(outcome.unwrap().finished());
+    }
+
+    let html = html! { main { (render(&experiment, &[], &thresholds)) } }.into_string();
+    assert_eq!(
+        first_figure(&html, "li"),
+        ["target 50%", "target 80%", "theory"]
+    );
 }
 
 #[test]
@@ -231,6 +261,10 @@ fn chart_keys_that_cannot_apply_are_errors() {
             "x = 'topology'\ndefaults.strategy = 'flood'".to_owned(),
             "invalid value `topology`",
         ),
+        (
+            "x = 'loss'\ndefaults.strategy = 'flood'".to_owned(),
+            "invalid value `loss`",
+        ),
         (format!("x = 'nodes'\n{search}"), "`x` does not apply"),
         (
             format!("{search}\nconditions.label = 'a'"),
@@ -239,6 +273,7 @@ fn chart_keys_that_cannot_apply_are_errors() {
     ] {
         let error = Experiment::parse("test", &text, &Registry::new()).unwrap_err();
         assert!(error.message().starts_with(message), "{error}");
+        assert!(!error.to_string().contains("did you mean"), "{error}");
     }
 }
 

@@ -9,6 +9,7 @@ use swelkie_protocol::units::exact_fraction;
 use super::chart::{Band, Chart, Kind, Point, Series};
 use super::scaled_point;
 use crate::curve::Curve;
+use crate::effect::with_mark;
 use crate::estimate::Estimate;
 use crate::experiment::conclusion::describe_conditions;
 use crate::interval::{Confidence, Proportion};
@@ -189,16 +190,14 @@ pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
 }
 
 /// Returns the name of the series of a threshold, such as `topology grid, target 99%`.
-fn series_name(threshold: &Threshold) -> String {
+/// It leaves out the labels that `all` thresholds share.
+fn series_name(threshold: &Threshold, all: &[&Threshold]) -> String {
     let mut parts = Vec::new();
-    for (name, value) in &threshold.labels {
-        let mut ineffective = threshold.ineffective.iter();
-        parts.push(
-            match ineffective.find(|condition| condition.name == *name) {
-                Some(condition) => format!("{name} {value} {}", condition.mark()),
-                None => format!("{name} {value}"),
-            },
-        );
+    for label @ (name, value) in &threshold.labels {
+        if all.iter().any(|other| !other.labels.contains(label)) {
+            let value = with_mark(&threshold.ineffective, name, value);
+            parts.push(format!("{name} {value}"));
+        }
     }
     parts.push(format!("target {}", exact_fraction(threshold.target)));
     parts.join(", ")
@@ -210,7 +209,7 @@ fn size_chart(thresholds: &[&Threshold]) -> Chart {
     let mut measured: BTreeMap<String, Vec<Point>> = BTreeMap::new();
     let mut theory: BTreeMap<String, Vec<Point>> = BTreeMap::new();
     for threshold in thresholds {
-        let name = series_name(threshold);
+        let name = series_name(threshold, thresholds);
         let x = f64::from(threshold.nodes);
 
         // A search yields a range, which is drawn as an error bar around its midpoint.

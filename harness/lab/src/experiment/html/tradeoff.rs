@@ -78,27 +78,18 @@ impl Tradeoff {
         let color = |contender: &Contender| colored.iter().position(|&name| name == contender.name);
 
         let mut series = Vec::new();
-        let mut others = Vec::new();
-        for contender in &self.contenders {
+        for contender in self.contenders.iter().sorted_by_key(|c| color(c).is_none()) {
             let point = contender.point();
-            match color(contender) {
-                Some(color) => {
-                    series.push(
-                        Series::new(Kind::Scattered, &contender.name, vec![point])
-                            .with_color(color),
-                    );
-                }
-                None => others.push(point),
-            }
+            let (name, color) = match color(contender) {
+                Some(color) => (contender.name.as_str(), color),
+                None => ("others", GRAY),
+            };
+            series.push(Series::new(Kind::Scattered, name, vec![point]).with_color(color));
         }
-        series.push(Series::new(Kind::Scattered, "others", others).with_color(GRAY));
 
         let front = self.front().map(Contender::point).collect();
-        series.push(Series::new(
-            Kind::Rings,
-            "not beaten by a contender that is as reliable",
-            front,
-        ));
+        let name = "not beaten by a contender that is as reliable";
+        series.push(Series::new(Kind::Rings, name, front));
 
         // Place the labels of unbeaten contenders first, in case there is no room for all.
         let by_merit = self.contenders.iter().sorted_by_key(|each| each.is_beaten);
@@ -109,8 +100,6 @@ impl Tradeoff {
         });
 
         let [x_label, y_label] = self.axes;
-        Chart::new(self.title.to_owned(), x_label, y_label, series)
-            .with_whole_error_bars()
-            .with_labels(labels.collect())
+        Chart::new(self.title.to_owned(), x_label, y_label, series).with_labels(labels.collect())
     }
 }

@@ -231,8 +231,8 @@ fn horizon_is_blamed_only_for_the_trials_that_it_cut_off() {
 
 #[test]
 fn horizon_is_not_blamed_for_a_value_that_has_died_out() {
-    let results = run("strategy = 'views:picks=1,links=directed,redraw=200ms'\nhorizon = '5s'");
-    assert_eq!(results[0].measurements.cut_off.horizon, 50);
+    let results = run("strategy = 'views:picks=1,links=directed,redraw=200ms'\nhorizon = '9s'");
+    assert_eq!(results[0].measurements.cut_off.died_out, 50);
     assert_eq!(results[0].measurements.timed_out, 0);
 
     // These trials end before the first round, the first delivery, and the last broadcast.
@@ -246,12 +246,54 @@ fn horizon_is_not_blamed_for_a_value_that_has_died_out() {
     }
 }
 
-/// Parses an experiment with 5 nodes, in which n0 is killed `at` some time for a second. `rest`
-/// continues the defaults.
+#[test]
+fn value_that_is_held_up_has_not_died_out() {
+    for (fault, conditions) in [
+        ("kind = 'slow'\ndelay = '20s'", ""),
+        ("kind = 'hold'\nfor = '20s'", ""),
+        ("kind = 'partition'\ntargets = 'n0'\nfor = '20s'", ""),
+        (
+            "kind = 'pause'\ntargets = 'n0'\nfor = '1ms'",
+            "uplink = '1KB/s'\npayload = '20KB'",
+        ),
+    ] {
+        let rest =
+            format!("strategy = 'views:links=directed,redraw=200ms'\nhorizon = '9s'\n{conditions}");
+        let results = run_cells(&with_fault(fault, &rest));
+        assert_eq!(results[0].measurements.timed_out, 50, "{fault}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn silence_ends_a_trial_only_if_waiting_does_not_help() {
+    let [short, long] = ["30s", "60s"].map(|horizon| {
+        let strategy = "strategy = 'views:picks=1,links=directed,redraw=200ms'";
+        run(&format!("{strategy}\nhorizon = '{horizon}'"))[0]
+            .measurements
+            .events
+    });
+    assert!(long < short + short / 10, "{short}, {long}");
+
+    // The center of the star often asks in vain for dozens of rounds.
+    let results = run(
+        "strategy = 'rumor:k=0,direction=pull'\ntopology = 'star'\nnodes = 10\n\
+         loss = '50%'\nhorizon = '60s'",
+    );
+    assert_eq!(results[0].measurements.cut_off.reached_all, 50);
+}
+
+/// Like [`with_fault`], with a fault that kills n0 `at` some time for a second.
 fn with_restart(at: &str, rest: &str) -> Experiment {
+    let kill = format!("kind = 'kill'\ntargets = 'n0'\nat = '{at}'\nfor = '1s'");
+    with_fault(&kill, rest)
+}
+
+/// Parses an experiment with 5 nodes and a fault that has these `keys`. `rest` continues the defaults.
+fn with_fault(keys: &str, rest: &str) -> Experiment {
     let directory = tempfile::tempdir().unwrap();
-    let kill = format!("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '{at}'\nfor = '1s'");
-    std::fs::write(directory.path().join("faults.toml"), kill).unwrap();
+    let schedule = format!("[[fault]]\n{keys}");
+    std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
     let text = format!("[defaults]\nnodes = 5\nfaults = 'faults.toml'\n{rest}");
     Experiment::parse(directory.path().join("test.toml"), &text, &Registry::new()).unwrap()
 }
