@@ -158,7 +158,7 @@ fn immune_nodes_act_like_failed_links() {
 
 #[test]
 fn uplink_delays_the_center_of_a_star() {
-    assert_agrees("uplink", 100, |cell| !cell.expect.is_empty(), 1);
+    assert_agrees("uplink", 100, |cell| cell.broadcasts == 1, 1);
 }
 
 #[test]
