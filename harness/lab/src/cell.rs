@@ -67,8 +67,6 @@ pub struct Cell {
     pub setup: Duration,
     /// See [`Conditions::is_endless`]. The runner derives it from the other fields.
     pub is_endless: bool,
-    /// See [`Conditions::until_died_out`]. The runner derives it from the other fields.
-    pub until_died_out: bool,
     /// The condition that ends a trial.
     pub until: Until,
     /// The time without rumor traffic after which a trial ends.
@@ -455,7 +453,6 @@ impl Cell {
             max_in_flight: self.max_in_flight(),
             until_reached_all: self.until == Until::ReachedAll,
             is_endless: self.is_endless,
-            until_died_out: self.until_died_out,
             idle: self.idle,
             load_window,
             ..Conditions::new(self.nodes, self.latency)

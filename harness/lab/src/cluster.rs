@@ -91,7 +91,6 @@ impl Cluster {
                 origins: Seed(0).rng(),
                 horizon: Time::ZERO + conditions.horizon,
                 is_endless: conditions.is_endless,
-                until_died_out: conditions.until_died_out,
                 idle_ns: conditions.idle.map(|timeout| (Time::ZERO + timeout).0),
             },
             transport,
@@ -127,8 +126,6 @@ struct Simulation {
     horizon: Time,
     /// See [`Conditions::is_endless`].
     is_endless: bool,
-    /// See [`Conditions::until_died_out`].
-    until_died_out: bool,
     /// The time without rumor traffic after which a trial ends, in nanoseconds.
     idle_ns: Option<u64>,
 }
@@ -205,7 +202,7 @@ impl Simulation {
             }
             if self.members.counters.silent_cycles > SILENT_CYCLES
                 && !self.members.counters.is_complete()
-                && (self.until_died_out || next > self.horizon)
+                && next > self.horizon
             {
                 return EndReason::DiedOut;
             }

@@ -44,8 +44,6 @@ pub struct Conditions {
     /// `true` if the nodes never quiesce. The trial then ends once all nodes have all rumors, and no
     /// fault remains that could make a node lose one.
     pub is_endless: bool,
-    /// Ends the trial before the horizon if its rumors have [died out](crate::EndReason::DiedOut).
-    pub until_died_out: bool,
     /// Ends the trial after this long without rumor traffic. Needed for strategies that poll.
     pub idle: Option<Duration>,
     /// The window over which peak load is measured. Windows are aligned to the start of the trial.
@@ -73,7 +71,6 @@ impl Conditions {
             max_in_flight: 1_000_000_000,
             until_reached_all: false,
             is_endless: false,
-            until_died_out: false,
             idle: None,
             load_window: None,
         }

@@ -120,7 +120,7 @@ impl CellResult {
         let while_spreading = cut_off.reached_all + cut_off.horizon + storms;
         match metric {
             Metric::MessagesPerNode | Metric::MessagesPerBroadcast | Metric::BytesPerBroadcast => {
-                while_spreading + cut_off.idle + cut_off.died_out > 0
+                while_spreading + cut_off.idle > 0
             }
             // These counts are complete after an idle timeout, because no more rumors were being
             // sent.

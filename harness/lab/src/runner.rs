@@ -28,11 +28,9 @@ const STORM_PROBE_TRIALS: u64 = 3;
 const MIN_SETUP: Duration = Duration::from_secs(1);
 const SETUP_HOPS: u32 = 20;
 
-/// The most trials that look for an accepted value, or for one that dies out.
-const MAX_PROBES: u64 = 100;
-
-/// The most trials that run to the horizon, to confirm that their rumors have died out for good.
-const MAX_CONFIRMATIONS: u64 = 5;
+/// The most trials that test whether the nodes fall silent. One is enough if it has an accepted
+/// value to gossip about.
+const MAX_ENDLESS_PROBES: u64 = 100;
 
 /// The number of batches per thread. With several, threads that finish early take over more work.
 const BATCHES_PER_THREAD: u64 = 8;
@@ -85,8 +83,8 @@ pub fn run_cell(
     Ok(Some(CellResult::new(cell, seed, measurements)))
 }
 
-/// Tries out the strategy of `cell`, to decide when its trials start and end. Sets [`Cell::setup`],
-/// [`Cell::is_endless`] and [`Cell::until_died_out`], unless the experiment has decided for itself.
+/// Tries out the strategy of `cell`, to decide when its trials start and end. Sets [`Cell::setup`]
+/// and [`Cell::is_endless`], unless the experiment has made these choices itself.
 ///
 /// # Errors
 /// Returns the same errors as [`run_trials`].
@@ -112,52 +110,17 @@ pub(crate) fn calibrate(mut cell: Cell, seed: Seed, control: Control) -> Result<
     }
 
     if !cell.sets("until") {
-        for trial in 0..MAX_PROBES {
+        for trial in 0..MAX_ENDLESS_PROBES {
             let Some(probe) = run_trials(&cell, seed, trial..trial + 1, 0, silent)? else {
                 break;
             };
-            cell.is_endless = probe.cut_off.horizon + probe.cut_off.died_out > 0;
+            cell.is_endless = probe.cut_off.horizon > 0;
             if cell.is_endless || probe.empty == 0 {
                 break;
             }
         }
     }
-
-    if cell.is_endless && cell.idle.is_none() {
-        cell.until_died_out = is_silence_final(&cell, seed, silent)?;
-    }
     Ok(cell)
-}
-
-/// Returns `true` if rumors died out in some of the first trials of `cell`, and no node sent them
-/// again before the horizon.
-///
-/// Silence alone proves nothing: a node that pulls may ask many peers before it finds the rumor.
-fn is_silence_final(cell: &Cell, seed: Seed, control: Control) -> Result<bool, CellError> {
-    let impatient = Cell {
-        until_died_out: true,
-        ..cell.clone()
-    };
-
-    let mut confirmations = 0;
-    for trial in 0..MAX_PROBES {
-        let Some(short) = run_trials(&impatient, seed, trial..trial + 1, 0, control)? else {
-            break;
-        };
-        if short.cut_off.died_out > 0 {
-            let long = run_trials(cell, seed, trial..trial + 1, 0, control)?;
-            if long.is_none_or(|long| long.copies() != short.copies()) {
-                return Ok(false);
-            }
-            confirmations += 1;
-        }
-
-        // Stop probing if even an impatient trial takes until the horizon, because that is slow.
-        if confirmations == MAX_CONFIRMATIONS || short.cut_off.horizon > 0 {
-            break;
-        }
-    }
-    Ok(confirmations > 0)
 }
 
 /// Runs a range of trials of a cell. Returns `None` if the run was canceled.

@@ -86,7 +86,8 @@ pub enum EndReason {
     Idle,
     /// All accepted rumors reached all nodes, and the trial was configured to end at that point.
     ReachedAll,
-    /// A node lacks a rumor, but none was sent for many cycles after the last broadcast and fault.
+    /// At the horizon, a node lacked a rumor, but none had been sent for many cycles after the last
+    /// broadcast and fault.
     ///
     /// A *cycle* lasts until all messages and timers that were pending at its start are due. Unlike
     /// a fixed duration, it grows with slow timers, delays and queues.

@@ -66,8 +66,12 @@ pub(super) fn has_faults(document: &Document) -> bool {
 }
 
 /// Returns how many of the `broadcasts` of a run were not accepted because their node was down or
-/// paused.
-pub(super) fn excused_broadcasts(report: &Report, broadcasts: &[OperationTable]) -> u64 {
+/// paused. `timeout` is the time for which a client waits.
+pub(super) fn excused_broadcasts(
+    report: &Report,
+    broadcasts: &[OperationTable],
+    timeout: Duration,
+) -> u64 {
     let nodes = report.spec.nodes();
     let zero = report.milestones.zero.unwrap_or_default();
     let to_paused_nodes = broadcasts.iter().filter(|broadcast| {
@@ -77,11 +81,11 @@ pub(super) fn excused_broadcasts(report: &Report, broadcasts: &[OperationTable])
             fault.scope.action == FaultKind::Pause
                 && affected.any(|&node| nodes[node] == *broadcast.node.get_ref())
                 && fault.start.is_some_and(|start| start <= time)
-                && fault.end.is_none_or(|end| time < end)
+                && fault.end.is_none_or(|end| time + timeout <= end)
         })
     });
 
-    // A paused node answers late, so a pause explains a timeout, but not a refusal.
+    // A pause that outlasts the client's wait explains a timeout, but not a refusal.
     let metrics = &report.metrics;
     let timeouts = metrics.count_of("ops.broadcast.info.timeout");
     timeouts.min(to_paused_nodes.count() as u64)

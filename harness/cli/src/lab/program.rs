@@ -284,7 +284,7 @@ impl Program for NodeProgram {
         // Some faults choose their targets during the run, so they may stop a node that was due to
         // receive later broadcasts. In that case, repeat the run, and send those broadcasts to
         // other nodes. The repeated run is identical up to the time of the stop.
-        let (report, after_heal, broadcasts) = loop {
+        let (report, after_heal, excused) = loop {
             let broadcasts = stopped.broadcasts(&nodes, self.interval, seed);
             set_schedule(&mut spec, cell, broadcasts.clone()).map_err(RunError::from)?;
 
@@ -300,6 +300,7 @@ impl Program for NodeProgram {
             environment::warn_about_dropped([&spec], &self.harness);
 
             let after_heal = plan.recovery();
+            let timeout = plan.rpc_timeout();
             let schedule = plan.schedule().clone();
             let report = plan.run(&mut StopFlag(stop))?;
             if report.exit_status.is_interrupted() {
@@ -308,7 +309,8 @@ impl Program for NodeProgram {
 
             stopped.add_observed(&schedule, &report);
             if stopped.broadcasts(&nodes, self.interval, seed) == broadcasts {
-                break (report, after_heal, broadcasts);
+                let excused = faults::excused_broadcasts(&report, &broadcasts, timeout);
+                break (report, after_heal, excused);
             }
         };
 
@@ -316,7 +318,6 @@ impl Program for NodeProgram {
             before_heal: spec.time_limit() - self.load(),
             after_heal,
         };
-        let excused = faults::excused_broadcasts(&report, &broadcasts);
         let Some(run) = measure(&report, wait, cell, &stopped, excused) else {
             let assignment = format!("{}={value}", self.parameter);
             return Err(Box::new(FailedRun { assignment, spec }));

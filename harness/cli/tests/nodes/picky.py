@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""A correct broadcast node that accepts only every fourth value from its clients."""
+"""A correct broadcast node that accepts only every fourth value from its clients.
+
+It refuses the other values. With the argument `silent`, it ignores them.
+"""
 import json
 import sys
 
@@ -26,6 +29,8 @@ for line in sys.stdin:
             for peer in peers:
                 gossip = {"type": "gossip", "message": body["message"]}
                 print(json.dumps({"src": node, "dest": peer, "body": gossip}))
+        elif "silent" in sys.argv:
+            continue
         else:
             reply = {"type": "error", "code": 11}
 

@@ -251,6 +251,24 @@ fn values_that_were_given_to_a_node_that_was_down_are_not_lost() {
 
 #[test]
 #[ignore = "slow"]
+fn short_pause_does_not_excuse_ignored_values() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    project.write(
+        "fault.toml",
+        "[[fault]]\nkind = 'pause'\ntargets = 'all'\nat = '10ms'\nfor = '1s'",
+    );
+    let search = project.run(
+        "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 \
+         --faults fault.toml -- picky.py {k} silent",
+    );
+
+    let reached = row(&search.stdout, "k=2")[1].trim_end_matches('%');
+    assert!(reached.parse::<f64>().unwrap() < 30.0, "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn fault_does_not_excuse_the_refusals_of_a_running_node() {
     let project = Project::new();
     project.write("picky.py", include_str!("../nodes/picky.py"));

@@ -299,13 +299,11 @@ fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
         let CutOff {
             reached_all,
             idle,
-            died_out,
             horizon,
         } = cell.measurements.cut_off;
         for (cause, trials) in [
             ("when all nodes had the values", reached_all),
             ("at the `idle` timeout", idle),
-            ("after the values had stopped spreading", died_out),
             ("at the time limit", horizon),
         ] {
             if trials > 0 && !causes.contains(&cause) {
@@ -318,7 +316,7 @@ fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
     }
     Some(format!(
         "In some trials, the nodes were still gossiping, and the count of messages ended {}. A count \
-         with a ≥ would have grown if they had continued.",
+         with a ≥ might have grown if they had continued.",
         causes.join(", or ")
     ))
 }

@@ -92,7 +92,6 @@ impl<'a> CellParser<'a> {
             start: self.duration("start")?.unwrap_or_default(),
             setup: Duration::ZERO,
             is_endless: false,
-            until_died_out: false,
             until: self.choice("until", Until::Quiescent, Until::ReachedAll)?,
             idle: self.duration("idle")?,
             horizon: self.duration("horizon")?.unwrap_or(DEFAULT_HORIZON),

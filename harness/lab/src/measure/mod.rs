@@ -109,8 +109,6 @@ pub struct CutOff {
     pub reached_all: u64,
     /// The trials that ended because no rumor was sent during the idle timeout.
     pub idle: u64,
-    /// The trials that ended after their rumors had died out.
-    pub died_out: u64,
     /// The trials that ended at the horizon.
     pub horizon: u64,
 }
@@ -137,7 +135,7 @@ impl Measurements {
             match trial.end_reason {
                 EndReason::ReachedAll => self.cut_off.reached_all += 1,
                 EndReason::Idle => self.cut_off.idle += 1,
-                EndReason::DiedOut => self.cut_off.died_out += 1,
+                EndReason::DiedOut => self.cut_off.horizon += 1,
                 EndReason::Horizon => {
                     self.cut_off.horizon += 1;
                     self.timed_out += u64::from(required > 0 && !trial.reached_all());
@@ -212,7 +210,6 @@ impl Measurements {
         self.storms += other.storms;
         self.cut_off.reached_all += other.cut_off.reached_all;
         self.cut_off.idle += other.cut_off.idle;
-        self.cut_off.died_out += other.cut_off.died_out;
         self.cut_off.horizon += other.cut_off.horizon;
         self.timed_out += other.timed_out;
         self.empty += other.empty;
@@ -227,11 +224,6 @@ impl Measurements {
     #[must_use]
     pub fn trials(&self) -> u64 {
         self.reached.values().sum::<u64>() + self.empty
-    }
-
-    /// Returns the number of copies of rumors that were sent in all trials.
-    pub(crate) fn copies(&self) -> u64 {
-        self.sums[Sum::Copies.index()].sum() as u64
     }
 
     /// Returns the number of messages that were charged to the rumors of all trials.
