@@ -18,7 +18,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use swelkie::ExitStatus;
-use swelkie::suite::find_builtin;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
     self, Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
@@ -26,6 +25,7 @@ use swelkie_report::ci::{
 
 use super::arguments::{CiRule, RunnerArguments};
 use super::error::{bail_usage, error_message, exit_status};
+use super::suite::is_challenge;
 use super::{print, terminal};
 
 /// A collector of test cases that writes the CI reports.
@@ -44,11 +44,6 @@ pub(crate) struct Reporter {
     to_stderr: bool,
     /// `true` once the final reports are written.
     is_finished: bool,
-}
-
-/// Returns `true` for a name such as `glomers/3c`, but not for `glomers/junit.xml`.
-fn is_challenge(path: &Path) -> bool {
-    path.extension().is_none() && find_builtin(&path.to_string_lossy()).is_some()
 }
 
 impl Reporter {

@@ -5,12 +5,12 @@ use std::path::Path;
 use anyhow::{Context as _, Result, anyhow, bail};
 use swelkie::RunSpec;
 use swelkie::search::DRAWN_OPTIONS;
-use swelkie::suite::{SuiteFile, find_builtin};
+use swelkie::suite::SuiteFile;
 use swelkie_protocol::diagnostic::Source;
 use swelkie_spec::Key;
 
 use crate::error::usage_error;
-use crate::suite::explain_stray_word;
+use crate::suite::{explain_stray_word, is_challenge};
 use crate::terminal;
 
 /// The options that a hunt does not take from a suite file, because they describe one particular
@@ -45,10 +45,8 @@ pub(super) fn resolve(path: &Path, flags: &RunSpec) -> Result<RunSpec> {
 
 fn read(path: &Path) -> Result<SuiteFile> {
     let name = path.display().to_string();
-    if find_builtin(&name).is_some() && path.extension().is_none() && !path.is_file() {
-        bail!(
-            "a hunt cannot run the challenge {name}\nhelp: name its workload, as in `-w broadcast`"
-        );
+    if is_challenge(path) && !path.is_file() {
+        bail!("a hunt cannot run challenges\nhelp: instead of {name}, pass `-w WORKLOAD`");
     }
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {name}"))?;
     let mut file = SuiteFile::parse(&Source::new(&name, &text)).map_err(usage_error)?;
@@ -59,16 +57,16 @@ fn read(path: &Path) -> Result<SuiteFile> {
 /// Returns the options of the file's only test, or else its defaults, without the load and the
 /// faults. Those would apply to every run, and leave the hunt nothing to vary.
 fn system_under_test(file: SuiteFile) -> RunSpec {
-    let mut spec = match file.tests.as_slice() {
-        [test] => test.spec.clone(),
-        _ => file.defaults,
-    };
-
-    if spec.asserts_on(|_| true) {
+    if file.tests.iter().any(|test| test.spec.asserts_on(|_| true)) {
         terminal::note(
             "a hunt checks the limits that you pass with --assert, not the limits in the file",
         );
     }
+
+    let mut spec = match file.tests.as_slice() {
+        [test] => test.spec.clone(),
+        _ => file.defaults,
+    };
 
     // Keep the number of nodes, the timeout of requests and the number of client programs, because
     // the system may work only with these values.

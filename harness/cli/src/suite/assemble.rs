@@ -70,8 +70,7 @@ pub(super) fn load(paths: &[PathBuf]) -> Result<Vec<LoadedSuite>> {
 /// Adds advice to the `error` from reading `path` as a suite, unless it is named like one.
 /// The word may have been meant for the nodes, as in `--bin python3 node.py`.
 pub(crate) fn explain_stray_word(error: anyhow::Error, path: &Path) -> anyhow::Error {
-    let is_builtin = suite::find_builtin(&path.to_string_lossy()).is_some();
-    if is_builtin || path.extension() == Some("toml".as_ref()) {
+    if is_challenge(path) || path.extension() == Some("toml".as_ref()) {
         return error;
     }
     usage_error(anyhow!(
@@ -80,6 +79,11 @@ pub(crate) fn explain_stray_word(error: anyhow::Error, path: &Path) -> anyhow::E
         path.display(),
         stray_word_help(path.as_os_str())
     ))
+}
+
+/// Returns `true` for a name such as `glomers/3c`, but not for `glomers/junit.xml`.
+pub(crate) fn is_challenge(path: &Path) -> bool {
+    path.extension().is_none() && suite::find_builtin(&path.to_string_lossy()).is_some()
 }
 
 /// Plans the selected tests of all `suites`, and combines them into one suite.

@@ -24,7 +24,7 @@ use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::lacks_race_detector;
 use swelkie_spec::Key;
 
-pub(crate) use assemble::explain_stray_word;
+pub(crate) use assemble::{explain_stray_word, is_challenge};
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
