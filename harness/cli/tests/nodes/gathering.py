@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""A correct counter. A read asks all peers, and asks again every 20 ms until all have answered."""
+"""A correct counter or set. A read asks all peers, and asks again every 20 ms until all have answered."""
 import itertools
 import json
 import os
 import select
+import sys
 import time
 
+WORKLOAD = sys.argv[1]
 RETRY_SECONDS = 0.02
-added = {}  # The sum of the deltas that each node has accepted.
+added = {}  # The deltas or elements that each node has accepted.
 reads = {}  # Each unanswered read and the peers that it waits for, by the id of its questions.
 
 
@@ -27,22 +29,23 @@ def handle(message):
         case "init":
             node_id = body["node_id"]
             peers = [peer for peer in body["node_ids"] if peer != node_id]
-            added[node_id] = 0
+            added[node_id] = []
             reply(message)
         case "add":
-            added[node_id] += body["delta"]
+            added[node_id].append(body.get("delta", body.get("element")))
             reply(message)
         case "read":
             reads[next(ids)] = (message, set(peers))
         case "get":
-            reply(message, total=added[node_id])
+            reply(message, added=added[node_id])
         case "get_ok" if body["in_reply_to"] in reads:
-            added[message["src"]] = max(body["total"], added.get(message["src"], 0))
+            added[message["src"]] = max(body["added"], added.get(message["src"], []), key=len)
             request, missing = reads[body["in_reply_to"]]
             missing.discard(message["src"])
             if not missing:
                 del reads[body["in_reply_to"]]
-                reply(request, value=sum(added.values()))
+                values = sum(added.values(), [])
+                reply(request, value=values if WORKLOAD == "g-set" else sum(values))
 
 
 ids = itertools.count()

@@ -169,14 +169,14 @@ fn simulation_ends_a_storm_during_a_fault() {
 #[test]
 #[ignore = "slow"]
 fn waiting_for_an_unreachable_peer_is_not_a_storm() {
-    for (fault, validity) in [
-        ("kind = 'partition'", Validity::Valid),
-        ("kind = 'hold'", Validity::Valid),
-        ("kind = 'pause'", Validity::Valid),
-        ("kind = 'kill', forever = true", Validity::Unknown),
+    for (workload, fault, validity) in [
+        ("g-counter", "kind = 'partition'", Validity::Valid),
+        ("g-counter", "kind = 'hold'", Validity::Valid),
+        ("g-counter", "kind = 'pause'", Validity::Valid),
+        ("g-set", "kind = 'kill', forever = true", Validity::Unknown),
     ] {
         let schedule = format!("fault = [{{ {fault}, targets = 'n2', at = '1s' }}]");
-        let run = Run::script("g-counter", "gathering.py", &[])
+        let run = Run::script(workload, "gathering.py", &[workload])
             .nodes(3)
             .schedule(&schedule)
             .with(|options| {

@@ -330,15 +330,19 @@ impl RecoveryPhase {
 
     /// Returns the nodes whose requests of this round may have timed out behind a backlog.
     ///
-    /// If other nodes have answered, or if a fault lasts, a node counts only if it has been replying
-    /// late. Otherwise it may be reading its gossip as fast as that arrives, and have dropped the
-    /// request or be waiting for a peer.
+    /// If other nodes have answered, a node counts only if it has been replying late. Otherwise it
+    /// may have dropped the request, and be reading its gossip as fast as that arrives.
     fn overwhelmed_nodes(&self, operations: &Operations) -> BTreeSet<usize> {
+        // A timeout shows no backlog if the node may be waiting for a peer. That can happen while a
+        // fault lasts, and in a counter, whose reads often ask the other nodes.
+        if self.has_lasting_fault || !operations.workload().properties().propagates {
+            return BTreeSet::new();
+        }
+
         let history = operations.history();
         let mut nodes = self.timed_out_nodes(operations);
         let mut reads = self.round.operations.iter();
-        if self.has_lasting_fault || reads.any(|&op| history.operations[op].outcome == Outcome::Ok)
-        {
+        if reads.any(|&op| history.operations[op].outcome == Outcome::Ok) {
             // Leave out the replies that a fault has held back until the start of the phase.
             let since = self.timetable.start() + Duration::from_secs(1);
             nodes.retain(|&node| operations.answers().has_replied_late(node, since));
