@@ -211,7 +211,7 @@ fn hunt_says_that_it_leaves_out_the_limits_of_a_file() {
     let project = Project::new();
     project.write(
         "ci.toml",
-        &format!("{DEFAULTS}assert = 'ops.ok < 1'\n[[test]]\nname = 'a'"),
+        &format!("{DEFAULTS}[[test]]\nname = 'a'\n[[test]]\nname = 'b'\nassert = 'ops.ok < 1'"),
     );
     let run = project.run("hunt ci.toml --seed 1 --stress-count 1 --shard 99/99");
     assert!(run.stderr.contains("not the limits in the file"), "{run}");

@@ -193,3 +193,22 @@ fn waiting_for_an_unreachable_peer_is_not_a_storm() {
         assert_eq!(report.validity, validity, "{fault}: {}", report.headline);
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn counter_whose_reads_time_out_on_a_slow_network_has_no_storm() {
+    let run = Run::script("g-counter", "gathering.py", &["g-counter"])
+        .nodes(3)
+        .with(|options| {
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(2.0));
+            options.time_limit = Some(Duration::from_secs(1));
+            options.latency = Some(Duration::from_millis(300));
+            options.rpc_timeout = Some(Duration::from_millis(500));
+            options.recovery = Some(Duration::ZERO);
+            options.storm_limit = Some(500);
+        });
+    let report = run.report();
+    assert_eq!(report.validity, Validity::Unknown, "{}", report.headline);
+}

@@ -21,7 +21,9 @@
 //!   storm. In a simulation, a node that never becomes idle triggers this check early.
 //!
 //! During a fault, a correct node may hold a request back until it can reach its peers again. The
-//! copies behind that request may then exceed the limit, and are forgotten when the fault ends.
+//! copies behind that request may then exceed the limit, and are forgotten when the fault ends. For
+//! the same reason, the timeout of a final read proves no storm in a counter, on a lossy network, or
+//! while a node is down. The early check of a simulation applies in all these cases.
 //!
 //! Heartbeats and gossip do not qualify because they are read as they arrive, and neither does a
 //! message that circulates without multiplying. Messages held back by a fault are not counted.
