@@ -108,6 +108,7 @@
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
 //! | `circulation` | detects messages that the nodes pass around forever |
+//! | `heavy_traffic` | finds out what the nodes of a slow simulation are sending |
 //! | `circumstances` | records circumstances that may excuse an anomaly |
 //! | `quorum` | defines how many nodes a cluster needs in order to work |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
@@ -123,6 +124,7 @@ mod config;
 mod context;
 mod diagnostics;
 mod engine;
+mod heavy_traffic;
 mod io;
 pub mod journal;
 mod lifecycle;
@@ -147,6 +149,7 @@ pub use config::{
     Rate, Recovery,
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
+pub use heavy_traffic::HeavyTraffic;
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
 pub use lifecycle::{Breakdown, Membership, NodeExit, WriteOff, listed_actions};

@@ -1,5 +1,6 @@
 //! Advice for the author of a node, by the cause of a failure.
 
+use swelkie_analysis::check::MISSING_TIMER;
 use swelkie_store::report::{Cause, Reason};
 
 /// Returns the likely bug behind `cause` and its usual fix.
@@ -14,10 +15,7 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
             "dropped messages are resent too late, or never. Resend each value until it is \
              acknowledged, or let the nodes regularly ask each other for missing values."
         }
-        Reason::SentWhenRead => {
-            "the node lacks a timer, or its timer is slower than the recovery. Gossip regularly \
-             from a timer or another thread, so that values also spread while no message arrives."
-        }
+        Reason::SentWhenRead => MISSING_TIMER,
         Reason::TooLate => {
             "the values spread too slowly. Gossip more often, or pass a longer `--recovery` to \
              find out whether they arrive in the end."

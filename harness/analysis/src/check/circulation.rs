@@ -1,6 +1,7 @@
 //! Warns if the nodes kept forwarding the same message to each other until the end of a run.
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind};
+use swelkie_engine::storm::REMEDY;
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_store::report::{Warning, WarningKind};
@@ -18,16 +19,11 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     }
     let circulation = run.circulation.as_ref()?;
 
-    let advice = if run.workload.properties().propagates {
-        "forward a value only if it is new to the node"
-    } else {
-        "check whether a node passes on messages that it has already handled"
-    };
     let text = format!(
         "a message kept circulating: `{}` was delivered from {} to {} at \
          least {} times\n\
          It still arrived at {}, and the run ended at {}. The nodes passed it on whenever they \
-         received it, without waiting for a timer. If you did not intend that, {advice}.",
+         received it, without waiting for a timer. If you did not intend that, {REMEDY}.",
         excerpt(circulation.body.as_bytes(), MAX_QUOTED_MESSAGE),
         run.directory.name(circulation.src),
         run.directory.name(circulation.dest),

@@ -16,7 +16,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::{FinalState, Independence};
 
-use super::{Requirements, majorities};
+use super::{MISSING_TIMER, Requirements, majorities};
 
 /// The maximum number of stalls of the harness that are listed.
 const MAX_STALLS: usize = 3;
@@ -385,24 +385,26 @@ fn late_convergence(run: &FinishedRun) -> Option<Warning> {
     if run.workload.properties().final_state != Some(FinalState::PerNode) {
         return None;
     }
-    let (kind, observation) = match run.late_convergence? {
-        LateConvergence::NeededReads => (
-            WarningKind::NeededReads,
-            "the first final reads were wrong, and the nodes caught up only while they were being \
-             read again"
-                .to_owned(),
-        ),
-        LateConvergence::NeededTime(time) => (
-            WarningKind::LateConvergence,
-            format!(
-                "the reads were still wrong after {} of recovery",
-                short_duration(time)
-            ),
-        ),
+
+    let needed_reads = "the first final reads were wrong, and the nodes caught up only while they \
+                        were being read again";
+    let try_maelstrom = "Maelstrom reads only once, after 10 s; to see whether your node passes \
+                         that test, run it with --recovery-fixed and without --recovery";
+    let (kind, text) = match run.late_convergence? {
+        LateConvergence::NeededReads { uses_service } => {
+            let text = if uses_service {
+                format!("{needed_reads}. {try_maelstrom}")
+            } else {
+                format!("{needed_reads}. That happens if {MISSING_TIMER}")
+            };
+            (WarningKind::NeededReads, text)
+        }
+        LateConvergence::NeededTime(time) => {
+            let time = short_duration(time);
+            let text =
+                format!("the reads were still wrong after {time} of recovery. {try_maelstrom}");
+            (WarningKind::LateConvergence, text)
+        }
     };
-    let text = format!(
-        "{observation}. Maelstrom reads only once, after 10 s; to see whether your node passes \
-         that test, run it with --recovery-fixed and without --recovery"
-    );
     Some(Warning::new(kind, text))
 }

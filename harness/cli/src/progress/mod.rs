@@ -7,9 +7,10 @@ mod suite;
 use std::time::Duration;
 
 use swelkie::RunSpec;
-use swelkie_engine::{Progress, Stage};
+use swelkie_engine::storm::REMEDY;
+use swelkie_engine::{HeavyTraffic, Progress, Stage};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_store::Watcher;
 
@@ -20,6 +21,8 @@ pub(crate) use suite::SuiteProgress;
 
 /// The length at which names are truncated in an opening line.
 const MAX_NAME_LENGTH: usize = 80;
+/// The length at which a quoted message is truncated, so that it fits on one line.
+const MAX_QUOTED_MESSAGE: usize = 88;
 
 /// The progress display of a single run.
 pub(crate) struct RunProgress {
@@ -27,7 +30,7 @@ pub(crate) struct RunProgress {
     signals: Signals,
     nodes: usize,
     limit: Duration,
-    busy_wait_note: BusyWaitNote,
+    notes: SlownessNotes,
 }
 
 impl RunProgress {
@@ -40,7 +43,7 @@ impl RunProgress {
             signals,
             nodes: spec.nodes().len(),
             limit: spec.time_limit(),
-            busy_wait_note: BusyWaitNote::default(),
+            notes: SlownessNotes::default(),
         }
     }
 
@@ -52,7 +55,7 @@ impl RunProgress {
 
 impl Watcher for RunProgress {
     fn progress(&mut self, progress: &Progress) {
-        self.busy_wait_note.update(progress, &self.line);
+        self.notes.update(progress, None, &self.line);
         self.line
             .set_status(|| status_line(progress, self.nodes, self.limit));
     }
@@ -66,24 +69,58 @@ impl Watcher for RunProgress {
     }
 }
 
-/// The note that a node is busy-waiting. Each progress display prints it at most once.
+/// The notes that say why a simulation may be slow. Each progress display prints each of them at
+/// most once.
 #[derive(Default)]
-struct BusyWaitNote {
-    is_printed: bool,
+struct SlownessNotes {
+    has_shown_busy_wait: bool,
+    has_shown_traffic: bool,
 }
 
-impl BusyWaitNote {
-    fn update(&mut self, progress: &Progress, line: &ProgressLine) {
+impl SlownessNotes {
+    /// Prints the notes that are due. `test` is the name of the run's test, if there are several.
+    fn update(&mut self, progress: &Progress, test: Option<&str>, line: &ProgressLine) {
         if let Some(name) = &progress.busy_waiter
-            && !self.is_printed
+            && !self.has_shown_busy_wait
         {
-            self.is_printed = true;
+            self.has_shown_busy_wait = true;
             line.info(&format!(
                 "note: {name} is busy-waiting, which slows down the simulation\n\
                  help: block instead of polling in a loop, as with `recv_timeout` instead of `try_recv`"
             ));
         }
+        if let Some(traffic) = &progress.heavy_traffic
+            && !self.has_shown_traffic
+        {
+            self.has_shown_traffic = true;
+            line.info(&traffic_note(traffic, test));
+        }
     }
+}
+
+/// Formats the note that shows what the nodes of a slow simulation are sending.
+fn traffic_note(traffic: &HeavyTraffic, test: Option<&str>) -> String {
+    let place = match test {
+        Some(name) => format!("in `{}`, ", excerpt(name, MAX_NAME_LENGTH)),
+        None => String::new(),
+    };
+    let mut note = format!(
+        "note: {place}the nodes have sent {} messages for {} so far\n      \
+         The most frequent of the latest ones has just gone from {} to {}:\n      \
+         {}",
+        grouped(traffic.messages),
+        counted(traffic.operations, "operation", "operations"),
+        traffic.src,
+        traffic.dest,
+        excerpt(traffic.body.as_bytes(), MAX_QUOTED_MESSAGE),
+    );
+    if traffic.is_circulating {
+        note += &format!(
+            "\nhelp: such messages keep circulating, which slows down the simulation\n      \
+             If you did not intend that, {REMEDY}."
+        );
+    }
+    note
 }
 
 /// Formats an opening line, such as
@@ -125,18 +162,10 @@ fn describe_test(spec: &RunSpec, nodes: &str) -> String {
 /// Formats a status line, such as
 /// `running 7.3s of 20s · 73 ok, 2 fail, 1 indeterminate · 1234 messages · 5 of 5 nodes up`.
 fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
-    let elapsed = Duration::from_nanos(progress.elapsed.nanos());
-    let clock = match progress.stage {
-        Stage::Main => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
-        _ => short_duration(elapsed),
-    };
     let [ok, fail, info] = progress.operations;
 
     let mut parts = vec![
-        match describe_wait(progress) {
-            Some(wait) => format!("{wait} · {clock}"),
-            None => format!("{} {clock}", progress.stage),
-        },
+        describe_stage(progress, limit),
         format!("{ok} ok, {fail} fail, {info} indeterminate"),
         format!("{} messages", progress.messages),
         format!("{} of {nodes} nodes up", progress.up),
@@ -147,10 +176,17 @@ fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     parts.join(" · ")
 }
 
-/// Says what a run is waiting for, if that can take long.
-fn describe_wait(progress: &Progress) -> Option<String> {
-    let awaited = progress.awaited.as_ref()?;
-    Some(format!("waiting for {awaited}"))
+/// Says how far a run has come, such as `running 7.3s of 20s`, or what it is waiting for.
+fn describe_stage(progress: &Progress, limit: Duration) -> String {
+    let elapsed = Duration::from_nanos(progress.elapsed.nanos());
+    let clock = match progress.stage {
+        Stage::Main => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
+        _ => short_duration(elapsed),
+    };
+    match &progress.awaited {
+        Some(awaited) => format!("waiting for {awaited} · {clock}"),
+        None => format!("{} {clock}", progress.stage),
+    }
 }
 
 #[cfg(test)]
@@ -168,6 +204,7 @@ mod tests {
             up: 4,
             faults: vec!["partition n0 | n1 n2".to_owned(), "kill n3".to_owned()],
             busy_waiter: None,
+            heavy_traffic: None,
         };
         assert_eq!(
             status_line(&progress, 5, Duration::from_secs(20)),
@@ -181,6 +218,32 @@ mod tests {
         };
         let line = status_line(&waiting, 5, Duration::from_secs(20));
         assert!(line.starts_with("waiting for n1 to reply · 7.3"), "{line}");
+    }
+
+    #[test]
+    fn traffic_note_gives_advice_only_if_the_message_circulates() {
+        let mut traffic = HeavyTraffic {
+            messages: 123_456,
+            operations: 90,
+            body: swelkie_protocol::Body::encode(&serde_json::json!({"type": "tell"})),
+            src: "n1".into(),
+            dest: "n2".into(),
+            is_circulating: false,
+        };
+        insta::assert_snapshot!(traffic_note(&traffic, None), @r#"
+        note: the nodes have sent 123,456 messages for 90 operations so far
+              The most frequent of the latest ones has just gone from n1 to n2:
+              {"type":"tell"}
+        "#);
+
+        traffic.is_circulating = true;
+        insta::assert_snapshot!(traffic_note(&traffic, Some("3b")), @r#"
+        note: in `3b`, the nodes have sent 123,456 messages for 90 operations so far
+              The most frequent of the latest ones has just gone from n1 to n2:
+              {"type":"tell"}
+        help: such messages keep circulating, which slows down the simulation
+              If you did not intend that, pass on only what is new, and wait before resending.
+        "#);
     }
 
     #[test]

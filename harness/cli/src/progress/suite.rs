@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie::RunSpec;
-use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
+use swelkie::suite::{RunOutcome, RunResult, SuiteState, TestCase, Watcher, format_run_line};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::exact_duration;
 
 use super::completion::Completion;
 use super::{
-    BusyWaitNote, MAX_NAME_LENGTH, ProgressLine, describe_wait, opening_line, status_line,
+    MAX_NAME_LENGTH, ProgressLine, SlownessNotes, describe_stage, opening_line, status_line,
 };
 
 /// The length at which the status line is truncated.
@@ -36,7 +36,7 @@ pub(crate) struct SuiteProgress {
     total: Option<u64>,
     tests: Vec<TestCase>,
     completion: Completion,
-    busy_wait_note: BusyWaitNote,
+    notes: SlownessNotes,
 }
 
 impl SuiteProgress {
@@ -52,7 +52,7 @@ impl SuiteProgress {
             total: tests.iter().map(TestCase::len).sum(),
             tests: tests.to_vec(),
             completion,
-            busy_wait_note: BusyWaitNote::default(),
+            notes: SlownessNotes::default(),
         }
     }
 
@@ -96,7 +96,8 @@ impl SuiteProgress {
         self.line.clear();
     }
 
-    /// Formats a status such as `2 of 6 runs · 3c partitions, 3d efficient`.
+    /// Formats a status such as
+    /// `2 of 6 runs · 3c partitions · running 7.3s of 20s · 1234 messages · 3d efficient`.
     fn format_status(&self, state: &SuiteState) -> String {
         let mut parts = match self.total {
             Some(1) => Vec::new(),
@@ -107,28 +108,38 @@ impl SuiteProgress {
             parts.push(format!("{} failed", state.failed));
         }
 
-        if !state.active.is_empty() {
-            let names = state.active.iter().map(|run| &self.tests[run.test].name);
-            parts.push(names.unique().join(", "));
-        }
-        if let [run] = state.active
+        // There is room for the details of one run. Choose the oldest, which the user is most
+        // likely to be waiting for.
+        let mut names = state
+            .active
+            .iter()
+            .map(|run| &self.tests[run.test].name)
+            .unique();
+        parts.extend(names.next().cloned());
+        if let Some(run) = state.active.first()
             && let Some(progress) = &run.progress
         {
-            // For a simulation, show only what it is waiting for. The rest of its status changes
-            // too quickly to read.
             let spec = &self.tests[run.test].spec;
             if spec.sim() {
-                parts.extend(describe_wait(progress));
+                // The rest of a simulation's status changes too quickly to read.
+                parts.push(describe_stage(progress, spec.time_limit()));
+                parts.push(format!("{} messages", progress.messages));
             } else {
                 parts.push(status_line(progress, spec.nodes().len(), spec.time_limit()));
             }
         }
+        parts.extend(names.cloned());
         excerpt(parts.join(" · "), MAX_STATUS_LENGTH)
     }
 }
 
 impl Watcher for SuiteProgress {
     fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
+        // A run that never started is no progress. The summary says why it was skipped.
+        if matches!(run.outcome, RunOutcome::Skipped(_)) {
+            return;
+        }
+
         let is_measurement = self.is_comparison && (run.passed() || run.only_lost_values());
         if is_measurement {
             // The table says how many values were lost, so the line only shows progress.
@@ -147,8 +158,11 @@ impl Watcher for SuiteProgress {
     }
 
     fn on_progress(&mut self, state: &SuiteState) {
-        for progress in state.active.iter().filter_map(|run| run.progress.as_ref()) {
-            self.busy_wait_note.update(progress, &self.line);
+        for run in state.active {
+            if let Some(progress) = &run.progress {
+                let name = (self.tests.len() > 1).then_some(self.tests[run.test].name.as_str());
+                self.notes.update(progress, name, &self.line);
+            }
         }
 
         let active = state.active.iter().map(|run| {

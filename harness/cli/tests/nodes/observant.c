@@ -146,9 +146,14 @@ int main(int count, char **arguments) {
     if MODE("no-exit") compute_forever(0);
     if MODE("save-and-wait") save(0);
     if MODE("save-in-thread") pthread_create(&(pthread_t){0}, 0, save, 0);
-    if (MODE("assert") || MODE("assert-no-exit")) fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
+    if (MODE("assert") || MODE("assert-no-exit") || MODE("assert-tick")) fputs("{\"assert\":\"always\",\"ok\":true,\"name\":\"eof\"}\n", stderr);
     if MODE("assert-no-exit") compute_forever(0);
     if (MODE("reread") || MODE("save-in-thread") || MODE("assert") || MODE("assert-early")) for (;;) read_input(0, line, 1);
+    // Waits until 190 ms after the end of its input, and is in the middle of a tick at 200 ms.
+    if MODE("assert-tick") for (;;) {
+        usleep(190000);
+        for (int part = 1; part <= 400; part++) dprintf(STDERR_FILENO, "tick %d\n", part);
+    }
     if MODE("complain") for (;;) fputs("closed\n", stderr);
     if MODE("spin") while (!released) {}
     return 0;

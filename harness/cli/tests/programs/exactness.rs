@@ -160,6 +160,24 @@ fn loop_after_eof_is_cut_short_and_leaves_the_run_exact() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn tick_at_the_deadline_is_not_a_loop_after_eof() {
+    let build = build_node();
+    let records = simulate(
+        &mut program(),
+        build.path(),
+        "--node-count 2 -- assert-tick",
+    );
+    assert!(records.log.contains("tick 1\n") && !records.log.contains("tick 400"));
+    assert!(
+        !records.warnings.contains("kept working"),
+        "{}",
+        records.warnings
+    );
+    assert_eq!(count_eofs(&logs(build.path(), 2)), 2);
+}
+
+#[test]
 #[ignore = "slow"]
 fn longer_shutdown_timeout_lets_real_work_finish() {
     let build = build_node();

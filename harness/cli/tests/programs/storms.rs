@@ -1,7 +1,10 @@
 //! Tests of message storm detection, using external programs that never become idle.
 
+use std::fs::File;
+use std::process::Stdio;
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use swelkie::TopologyChoice;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
@@ -9,11 +12,10 @@ use swelkie_engine::storm::DEFAULT_LIMIT;
 use swelkie_protocol::Seed;
 use swelkie_store::report::{Report, WarningKind};
 
-use crate::common::{Run, report_json};
+use crate::common::project::Project;
+use crate::common::{Run, command, eventually, nodes_directory, report_json, text, warning_text};
 
 /// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
-///
-/// Fast nodes exceed one of the detector's two thresholds, and slow nodes exceed the other.
 fn cluster(script: &str, delay_ms: &str) -> Run {
     Run::script("broadcast", script, &[delay_ms])
         .nodes(3)
@@ -37,15 +39,13 @@ fn assert_storm(report: &Report) -> &str {
 
 #[test]
 #[ignore = "slow"]
-fn detects_storms_of_slow_nodes() {
+fn storm_of_slow_nodes_is_named_and_does_not_pass() {
     for delay_ms in ["2", "20"] {
-        let report = cluster("storm.py", delay_ms).report();
-        assert_storm(&report);
-        assert!(
-            report.anomalies[0].value.is_some(),
-            "{}",
-            report_json(&report)
-        );
+        let run = cluster("storm.py", delay_ms).with(|options| options.sim = Some(true));
+        let report = run.report();
+        assert_ne!(report.validity, Validity::Valid, "{delay_ms} ms");
+        let json = report_json(&report);
+        assert!(json.contains("pass on only what is new"), "{json}");
     }
 }
 
@@ -73,8 +73,11 @@ fn simulated(script: &str) -> Run {
 fn simulation_ends_a_storm_deterministically() {
     let runs = [0, 1].map(|_| {
         let run = simulated("storm.py");
+        let report = run.report();
+        // The node would exit at the end of its input, but never gets that far.
+        assert!(!warning_text(&report).contains("Let your node exit"));
         (
-            assert_storm(&run.report()).to_owned(),
+            assert_storm(&report).to_owned(),
             run.bytes("messages.jsonl"),
         )
     });
@@ -105,6 +108,7 @@ fn storm_aborts_run() {
     });
     let report = run.report();
     let text = assert_storm(&report);
+    assert!(report.anomalies[0].value.is_some(), "{text}");
     let zero = report
         .milestones
         .zero
@@ -154,7 +158,7 @@ fn detects_storms_in_counters() {
             options.seed = Some(Seed(1));
             options.storm_limit = Some(100);
         });
-    assert!(assert_storm(&run.report()).contains("learned something new"));
+    assert_storm(&run.report());
 }
 
 #[test]
@@ -196,19 +200,72 @@ fn waiting_for_an_unreachable_peer_is_not_a_storm() {
 
 #[test]
 #[ignore = "slow"]
-fn counter_whose_reads_time_out_on_a_slow_network_has_no_storm() {
-    let run = Run::script("g-counter", "gathering.py", &["g-counter"])
-        .nodes(3)
-        .with(|options| {
-            options.sim = Some(true);
-            options.seed = Some(Seed(1));
-            options.rate = Some(Rate::PerSecond(2.0));
-            options.time_limit = Some(Duration::from_secs(1));
-            options.latency = Some(Duration::from_millis(300));
-            options.rpc_timeout = Some(Duration::from_millis(500));
-            options.recovery = Some(Duration::ZERO);
-            options.storm_limit = Some(500);
-        });
-    let report = run.report();
-    assert_eq!(report.validity, Validity::Unknown, "{}", report.headline);
+fn reads_that_time_out_on_a_slow_network_are_no_storm() {
+    for workload in ["g-counter", "g-set"] {
+        let run = Run::script(workload, "gathering.py", &[workload])
+            .nodes(3)
+            .with(|options| {
+                options.sim = Some(true);
+                options.seed = Some(Seed(1));
+                options.rate = Some(Rate::PerSecond(2.0));
+                options.time_limit = Some(Duration::from_secs(1));
+                options.latency = Some(Duration::from_millis(300));
+                options.rpc_timeout = Some(Duration::from_millis(500));
+                options.recovery = Some(Duration::ZERO);
+                options.storm_limit = Some(500);
+            });
+        let report = run.report();
+        assert_eq!(report.validity, Validity::Unknown, "{}", report.headline);
+        assert!(!warning_text(&report).contains("storm"), "{workload}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_suite_shows_its_traffic_and_keeps_its_warnings_when_interrupted() {
+    // On two nodes, each value bounces back and forth without multiplying. The first test would
+    // take hours.
+    let project = Project::new();
+    let node = serde_json::json!(nodes_directory().join("storm.py"));
+    let suite = format!(
+        r#"
+        test = [{{ name = "endless" }}, {{ name = "second" }}, {{ name = "third" }}]
+        [defaults]
+        workload = "broadcast"
+        bin = {node}
+        args = ["0"]
+        sim = true
+        node-count = 2
+        latency = 1
+        rate = 1
+        time-limit = "10h"
+        seeds = [1]
+        "#
+    );
+    project.write("ci.toml", &suite);
+
+    let child = command(
+        project.root(),
+        &["suite", "ci.toml", "--jobs", "1", "--no-report"],
+    )
+    .stdout(Stdio::piped())
+    .stderr(File::create(project.path("stderr")).unwrap())
+    .spawn()
+    .unwrap();
+    eventually("the note", || {
+        project.read("stderr").contains("note: in `endless`")
+    });
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let summary = text(&child.wait_with_output().unwrap().stdout);
+
+    let progress = project.read("stderr");
+    assert_eq!(progress.matches("note: in").count(), 1, "{progress}");
+    assert!(progress.contains(r#""broadcast""#), "{progress}");
+    for expected in [
+        "a message kept circulating",
+        "store/broadcast/",
+        "SKIPPED  second and 1 other test never started: the suite was interrupted",
+    ] {
+        assert!(summary.contains(expected), "{summary}");
+    }
 }

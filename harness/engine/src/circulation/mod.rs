@@ -225,7 +225,7 @@ impl CirculationDetector {
 }
 
 /// Returns the `type` of a message, or an empty string if it has none.
-fn message_type(body: &Body) -> String {
+pub(crate) fn message_type(body: &Body) -> String {
     let kind = body.header().map(|header| header.kind.into_owned());
     kind.unwrap_or_default()
 }

@@ -11,6 +11,8 @@ use super::{DEFAULT_LIMIT, StormDetector, StormEvidence};
 const NODE: Endpoint = Endpoint(0);
 const OTHER: Endpoint = Endpoint(1);
 const CLIENT: Endpoint = Endpoint(9);
+/// A time per message at which the messages can keep a node busy.
+const BUSY_READ_TIME: Duration = Duration::from_micros(50);
 
 /// A detector that observes a single node.
 struct Fixture {
@@ -47,8 +49,8 @@ impl Fixture {
         self.detector.on_client_request(self.now, NODE, CLIENT);
         for number in 0..copies {
             self.now = self.now + self.read_time;
-            (0..fanout).for_each(|_| self.detector.on_peer_send(NODE));
             let body = Body::encode(&body(number));
+            (0..fanout).for_each(|_| self.detector.on_peer_send(NODE, &body));
             let evidence = self
                 .detector
                 .on_peer_receive(self.now, (OTHER, NODE), &body);
@@ -61,29 +63,31 @@ impl Fixture {
     }
 
     fn has_storm(&self) -> bool {
-        self.detector.ongoing_storm(|_| true).is_some()
+        self.detector.storm_of_busy_node(self.now).is_some()
     }
 }
 
 #[test]
-fn detection_is_independent_of_node_speed() {
-    for read_time in [Duration::from_micros(5), Duration::from_millis(50)] {
+fn backlog_of_a_slow_node_is_only_a_suspicion() {
+    for (read_time, is_storm) in [(BUSY_READ_TIME, true), (Duration::from_millis(50), false)] {
         let mut fixture = Fixture::new(read_time);
         for copies in [0, 1, 20, 80, 300] {
             assert_eq!(fixture.request(copies, 2), None);
-            assert_eq!(fixture.has_storm(), copies > 60, "{copies}");
+            let backlogs = fixture.detector.large_backlogs();
+            assert_eq!(backlogs.count() > 0, copies > 60, "{copies}");
         }
-        let evidence = fixture
-            .request(2 * DEFAULT_LIMIT, 2)
-            .expect("the limit should be exceeded");
-        assert_eq!(evidence.copies, DEFAULT_LIMIT + 1);
-        assert_eq!((evidence.src, evidence.dest), (OTHER, NODE));
+
+        let evidence = fixture.request(2 * DEFAULT_LIMIT, 2);
+        assert_eq!(
+            evidence.map(|storm| (storm.copies, storm.src, storm.dest)),
+            is_storm.then_some((DEFAULT_LIMIT + 1, OTHER, NODE))
+        );
     }
 }
 
 #[test]
 fn subsided_burst_is_not_a_storm() {
-    let mut fixture = Fixture::new(Duration::from_millis(1));
+    let mut fixture = Fixture::new(BUSY_READ_TIME);
     fixture.request(80, 2);
     fixture.request(2000, 2);
     assert!(fixture.has_storm());
@@ -93,7 +97,7 @@ fn subsided_burst_is_not_a_storm() {
 
 #[test]
 fn steady_circulation_is_not_a_storm() {
-    let mut fixture = Fixture::new(Duration::from_millis(1));
+    let mut fixture = Fixture::new(BUSY_READ_TIME);
     for copies in [600, 640, 610, 620, 640, 600] {
         fixture.request(copies, 1);
     }
@@ -102,7 +106,7 @@ fn steady_circulation_is_not_a_storm() {
 
 #[test]
 fn retries_to_hung_node_are_ignored() {
-    let mut fixture = Fixture::new(Duration::from_millis(50));
+    let mut fixture = Fixture::new(BUSY_READ_TIME);
     fixture.request(1, 1);
     fixture
         .detector
@@ -121,14 +125,14 @@ fn retries_to_hung_node_are_ignored() {
 
 #[test]
 fn gossip_to_unresponsive_node_is_ignored() {
-    let mut fixture = Fixture::new(Duration::from_millis(50));
+    let mut fixture = Fixture::new(BUSY_READ_TIME);
     fixture.request(1, 1);
     fixture
         .detector
         .on_client_request(fixture.now, NODE, CLIENT);
     for _ in 0..DEFAULT_LIMIT {
         let body = Body::encode(&json!({"type": "gossip", "messages": [1, 2]}));
-        fixture.detector.on_peer_send(NODE);
+        fixture.detector.on_peer_send(NODE, &body);
         assert_eq!(
             fixture
                 .detector
@@ -137,6 +141,21 @@ fn gossip_to_unresponsive_node_is_ignored() {
         );
     }
     assert!(!fixture.has_storm());
+}
+
+#[test]
+fn answered_copies_are_ignored() {
+    let mut detector = StormDetector::new(100, 2);
+    detector.on_client_request(Time::ZERO, NODE, CLIENT);
+    for id in 0..1000 {
+        let request = Body::encode(&json!({"type": "get", "msg_id": id}));
+        let evidence = detector.on_peer_receive(Time::ZERO, (OTHER, NODE), &request);
+        assert_eq!(evidence, None);
+
+        let reply = Body::encode(&json!({"type": "get_ok", "in_reply_to": id}));
+        detector.on_peer_send(NODE, &reply);
+    }
+    assert_eq!(detector.large_backlogs().count(), 0);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use swelkie_engine::{Engine, Input};
+use swelkie_engine::{Engine, HeavyTraffic, Input, Progress};
 use swelkie_protocol::Time;
 use swelkie_store::Watcher;
 use swelkie_store::report::{Warning, WarningKind};
@@ -12,13 +12,18 @@ use super::console_log::ConsoleLog;
 
 /// The wall time after which the next flush and the next progress update are due.
 const INTERVAL: Duration = Duration::from_millis(100);
+/// The wall time after which a simulation counts as slow, so that the watcher is told about its
+/// traffic.
+const SLOW_SIMULATION: Duration = Duration::from_secs(10);
 
 /// Flushes the journal to the store and notifies the watcher.
 pub(super) struct Recorder<'a> {
     pub store: &'a mut Store,
     watcher: &'a mut dyn Watcher,
     console_log: ConsoleLog,
+    started: Instant,
     last_update: Instant,
+    heavy_traffic: Option<HeavyTraffic>,
     /// The time of the store's first write error.
     write_failed_at: Option<Time>,
 }
@@ -37,7 +42,9 @@ impl<'a> Recorder<'a> {
             store,
             watcher,
             console_log,
+            started: Instant::now(),
             last_update: Instant::now(),
+            heavy_traffic: None,
             write_failed_at: None,
         }
     }
@@ -60,7 +67,13 @@ impl<'a> Recorder<'a> {
             return;
         }
 
-        self.watcher.progress(&engine.progress(now));
+        if self.heavy_traffic.is_none() && self.started.elapsed() >= SLOW_SIMULATION {
+            self.heavy_traffic = engine.heavy_traffic(now);
+        }
+        self.watcher.progress(&Progress {
+            heavy_traffic: self.heavy_traffic.clone(),
+            ..engine.progress(now)
+        });
         self.last_update = Instant::now();
         if let Some(signal) = self.watcher.stop()
             && !engine.is_finished()

@@ -48,8 +48,13 @@ impl Relocation<'_> {
     }
 
     fn move_run(&self, run: &mut RunResult) {
-        let RunOutcome::Completed(summary) = &mut run.outcome else {
-            return;
+        let summary = match &mut run.outcome {
+            RunOutcome::Completed(summary) => summary,
+            RunOutcome::Canceled {
+                directory: Some(directory),
+                ..
+            } => return self.move_path(directory),
+            _ => return,
         };
         if let Some(directory) = &mut summary.directory {
             self.move_path(directory);

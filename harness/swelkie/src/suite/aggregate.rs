@@ -77,15 +77,15 @@ fn failure_kinds(run: &RunResult) -> Vec<&str> {
         }
         RunOutcome::Completed(summary) => summary.anomalies.keys().map(String::as_str).collect(),
         RunOutcome::Error { .. } => vec!["not-run"],
-        RunOutcome::Skipped(_) => Vec::new(),
+        RunOutcome::Canceled { .. } | RunOutcome::Skipped(_) => Vec::new(),
     }
 }
 
 /// Merges the warnings of `runs`.
 fn merge_warnings<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Warnings {
     let mut all = Warnings::default();
-    for summary in runs.into_iter().filter_map(RunResult::summary) {
-        all.merge(&summary.warnings);
+    for warnings in runs.into_iter().filter_map(RunResult::warnings) {
+        all.merge(warnings);
     }
     all
 }
@@ -137,13 +137,11 @@ pub(super) fn named_warnings(
 
 /// Returns the directory of the run with the lowest seed in which a thread died, if it is stored.
 fn first_run_with_dead_thread<'a>(test: &TestResults<'a>) -> Option<&'a Path> {
-    let (_, summary) = test
-        .runs
+    test.runs
         .iter()
-        .filter_map(|run| Some((run.seed, run.summary()?)))
-        .filter(|(_, summary)| summary.warnings.has_dead_thread())
-        .min_by_key(|&(seed, _)| seed)?;
-    summary.directory.as_deref()
+        .filter(|run| run.warnings().is_some_and(Warnings::has_dead_thread))
+        .min_by_key(|run| run.seed)?
+        .directory()
 }
 
 /// Returns `true` if some of `runs` had faults in their schedule, but no fault fired in any run.

@@ -16,10 +16,12 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
     let outcome = match &run.outcome {
         RunOutcome::Completed(summary) => return completed_case(test, run, summary),
         RunOutcome::Error { reason, .. } => ci::CaseOutcome::NotRun(reason.clone()),
-        RunOutcome::Skipped(reason) => ci::CaseOutcome::Skipped {
-            reason: reason.clone(),
-            unlisted: run.unlisted,
-        },
+        RunOutcome::Canceled { reason, .. } | RunOutcome::Skipped(reason) => {
+            ci::CaseOutcome::Skipped {
+                reason: reason.clone(),
+                unlisted: run.unlisted,
+            }
+        }
     };
     Some(ci::Case {
         suite: test.name.clone(),

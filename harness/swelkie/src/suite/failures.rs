@@ -12,10 +12,10 @@ use swelkie_store::NEVER_ANSWERING;
 use swelkie_store::report::Report;
 
 use super::table::short_name;
-use super::{RunResult, RunStatus, TestResults, group_anomalies};
+use super::{RunOutcome, RunResult, RunStatus, TestResults, group_anomalies};
 
-/// Writes why runs of `test` failed or were skipped. The first failure is shown as `swelkie test`
-/// shows it, unless it only repeats that of an `earlier` test.
+/// Writes why runs of `test` failed. The first failure is shown as `swelkie test` shows it, unless
+/// it only repeats that of an `earlier` test.
 pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
     if let Some(run) = test.first_failure() {
         if let Some(original) = earlier.iter().find(|other| repeats(test, other)) {
@@ -25,7 +25,6 @@ pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlie
             write_typical_mistakes(out, test, earlier);
         }
     }
-    write_skipped(out, test);
 }
 
 /// The parts of an anomaly that stay the same when one bug fails several tests.
@@ -235,17 +234,47 @@ fn write_command_and_files(out: &mut SummaryWriter, run: &RunResult) {
     if let Some(command) = run.report().and_then(timeline::command) {
         out.fact_unwrapped("timeline", &safe(&command));
     }
-    if let Some(directory) = run.summary().and_then(|summary| summary.directory.as_ref()) {
+    if let Some(directory) = run.directory() {
         out.fact_unwrapped("files", &safe(&directory.display().to_string()));
     }
 }
 
-pub(super) fn write_skipped(out: &mut SummaryWriter, test: &TestResults) {
-    let Some(description) = describe_skipped(test) else {
-        return;
-    };
+/// Writes why runs of `tests` were canceled or skipped. Consecutive tests that never started share
+/// one line if they have the same reason.
+pub(super) fn write_skipped<'a>(
+    out: &mut SummaryWriter,
+    tests: impl IntoIterator<Item = &'a TestResults<'a>>,
+) {
     let label = out.paint("SKIPPED", UNDECIDED);
-    let name = short_name(test.test);
-    out.blank_line();
-    out.line(&format!("{label}  {name}: {}", safe(&description)));
+    let mut unstarted = Vec::new();
+    for test in tests {
+        if let Some(RunOutcome::Skipped(reason)) = test.runs.first().map(|run| &run.outcome) {
+            unstarted.push((reason, test.test));
+        } else if let Some(description) = describe_skipped(test) {
+            let name = short_name(test.test);
+            out.blank_line();
+            out.line(&format!("{label}  {name}: {}", safe(&description)));
+
+            let canceled = test
+                .runs
+                .iter()
+                .filter(|run| run.status() == RunStatus::Skipped);
+            for directory in canceled.filter_map(RunResult::directory) {
+                out.fact_unwrapped("files", &safe(&directory.display().to_string()));
+            }
+        }
+    }
+
+    for group in unstarted.chunk_by(|first, second| first.0 == second.0) {
+        let (reason, first) = group[0];
+        let names = match group.len() - 1 {
+            0 => short_name(first),
+            others => {
+                let others = counted(others as u64, "other test", "other tests");
+                format!("{} and {others}", short_name(first))
+            }
+        };
+        out.blank_line();
+        out.line(&format!("{label}  {names} never started: {}", safe(reason)));
+    }
 }

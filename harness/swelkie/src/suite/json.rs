@@ -102,6 +102,8 @@ fn run_json(run: &RunResult) -> Value {
             .map(|(name, &metric)| (name.clone(), metric_json(metric)))
             .collect();
         entry["run"] = json!({ "wall_s": summary.wall_s, "directory": summary.directory });
+    } else if let Some(directory) = run.directory() {
+        entry["run"] = json!({ "directory": directory });
     }
     entry
 }

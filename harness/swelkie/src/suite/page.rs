@@ -98,9 +98,7 @@ fn listed_run(run: &RunResult) -> ListedRun<'_> {
     ListedRun {
         name: run.name(),
         description: run.description(),
-        directory: run
-            .summary()
-            .and_then(|summary| summary.directory.as_deref()),
+        directory: run.directory(),
     }
 }
 

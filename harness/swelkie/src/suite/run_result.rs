@@ -1,7 +1,7 @@
 //! The result of one run of a test.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,16 @@ pub enum RunOutcome {
         /// [`ExitStatus::Usage`], or [`ExitStatus::Internal`] for a failure of the harness.
         exit_status: ExitStatus,
     },
-    /// The run was skipped or canceled, for the given reason.
+    /// The run was stopped before it had a verdict, by a signal or because a budget was exhausted.
+    Canceled {
+        /// The reason, and the time for which the run had been running.
+        reason: String,
+        /// The warnings about what the run had seen until then.
+        warnings: Warnings,
+        /// The run's directory, or `None` if the run was not stored.
+        directory: Option<PathBuf>,
+    },
+    /// The run never started, for the given reason.
     Skipped(String),
 }
 
@@ -188,7 +197,7 @@ impl RunResult {
         match &self.outcome {
             RunOutcome::Completed(summary) if summary.mismatch.is_none() => RunStatus::Passed,
             RunOutcome::Completed(_) | RunOutcome::Error { .. } => RunStatus::Failed,
-            RunOutcome::Skipped(_) => RunStatus::Skipped,
+            RunOutcome::Canceled { .. } | RunOutcome::Skipped(_) => RunStatus::Skipped,
         }
     }
 
@@ -207,6 +216,26 @@ impl RunResult {
         self.summary()?.report.as_ref()
     }
 
+    /// Returns the warnings of the run, if it completed or was canceled.
+    #[must_use]
+    pub fn warnings(&self) -> Option<&Warnings> {
+        match &self.outcome {
+            RunOutcome::Completed(summary) => Some(&summary.warnings),
+            RunOutcome::Canceled { warnings, .. } => Some(warnings),
+            RunOutcome::Error { .. } | RunOutcome::Skipped(_) => None,
+        }
+    }
+
+    /// Returns the directory of the run, if it was stored.
+    #[must_use]
+    pub fn directory(&self) -> Option<&Path> {
+        match &self.outcome {
+            RunOutcome::Completed(summary) => summary.directory.as_deref(),
+            RunOutcome::Canceled { directory, .. } => directory.as_deref(),
+            RunOutcome::Error { .. } | RunOutcome::Skipped(_) => None,
+        }
+    }
+
     /// Returns a one-sentence description of the outcome.
     #[must_use]
     pub fn description(&self) -> &str {
@@ -214,7 +243,9 @@ impl RunResult {
             RunOutcome::Completed(summary) => {
                 summary.mismatch.as_ref().unwrap_or(&summary.headline)
             }
-            RunOutcome::Error { reason, .. } | RunOutcome::Skipped(reason) => reason,
+            RunOutcome::Error { reason, .. }
+            | RunOutcome::Canceled { reason, .. }
+            | RunOutcome::Skipped(reason) => reason,
         }
     }
 

@@ -77,6 +77,6 @@ fn run_status(run: &RunResult) -> ExitStatus {
             status => status,
         },
         RunOutcome::Error { exit_status, .. } => *exit_status,
-        RunOutcome::Skipped(_) => ExitStatus::Inconclusive,
+        RunOutcome::Canceled { .. } | RunOutcome::Skipped(_) => ExitStatus::Inconclusive,
     }
 }

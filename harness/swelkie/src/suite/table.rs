@@ -16,7 +16,7 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::aggregate::named_warnings;
-use super::failures::{repeats, write_failures};
+use super::failures::{repeats, write_failures, write_skipped};
 use super::scorecard::scorecard;
 use super::seeds::format_seeds_briefly;
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
@@ -244,6 +244,8 @@ fn write_details(out: &mut SummaryWriter, results: &Results) {
             printed.insert(&test.test.name);
         }
     }
+    write_skipped(out, &results.tests);
+
     let warnings = named_warnings(&results.tests, |test| printed.contains(&test.test.name));
     summary::warnings(out, &warnings);
 }

@@ -48,7 +48,7 @@ fn results<'a>(tests: &'a [TestCase], runs: &'a [RunResult]) -> Results<'a> {
 
 fn skip_reason(run: &RunResult) -> &str {
     match &run.outcome {
-        RunOutcome::Skipped(reason) => reason,
+        RunOutcome::Canceled { reason, .. } | RunOutcome::Skipped(reason) => reason,
         other => panic!("not skipped: {other:?}"),
     }
 }

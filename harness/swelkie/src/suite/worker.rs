@@ -6,6 +6,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
@@ -141,9 +142,13 @@ impl Worker<'_, '_> {
         let reason = match (self.cancellation.stop_reason(), job.deadline) {
             (Some(reason), _) => reason,
             (None, Some(deadline)) => budget_exhausted(&self.tests[job.test], deadline.budget),
-            (None, None) => report.headline,
+            (None, None) => report.headline.clone(),
         };
-        RunOutcome::Skipped(format!("{reason}; the run was canceled after {elapsed}"))
+        RunOutcome::Canceled {
+            reason: format!("{reason}; the run was canceled after {elapsed}"),
+            warnings: Warnings::from_report(&report),
+            directory: report.run.directory,
+        }
     }
 
     /// Summarizes a completed run, and enforces [`MAX_KEPT_REPORTS`].

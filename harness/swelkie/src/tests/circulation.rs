@@ -117,8 +117,12 @@ impl Node for RingNode {
     }
 }
 
-/// Simulates three nodes. A broadcast run continues for 8 s after the last operation.
 fn run(workload: &str, gossip: Gossip, latency: Duration) -> FinishedRun {
+    simulate(workload, gossip, latency).into_outcome()
+}
+
+/// Simulates three nodes. A broadcast run continues for 8 s after the last operation.
+fn simulate(workload: &str, gossip: Gossip, latency: Duration) -> Engine {
     // The plan needs a built-in node for the workload, which `make_node` replaces.
     let builtin = if workload == "echo" { "echo" } else { "flood" };
     let mut spec = RunSpec::builder(workload).builtin(builtin).build();
@@ -145,7 +149,7 @@ fn run(workload: &str, gossip: Gossip, latency: Duration) -> FinishedRun {
     };
     let limits = Limits::default();
     Simulation::new(&mut engine, &mut make_node, spec.seed(), &names, limits).run(&mut |_, _| {});
-    engine.into_outcome()
+    engine
 }
 
 /// Returns the warnings about a run, which must be valid.
@@ -210,5 +214,24 @@ fn only_a_node_without_circulating_messages_is_said_to_loop() {
 
         let kinds: Vec<WarningKind> = warnings(&run).iter().map(|each| each.kind).collect();
         assert_eq!(kinds, [expected]);
+    }
+}
+
+#[test]
+fn heavy_traffic_is_quoted_and_called_circulating_only_if_it_is() {
+    for (gossip, expected) in [
+        (Gossip::Forever, Some(true)),
+        (Gossip::OnTimer(millis(5)), Some(false)),
+        (Gossip::OnTimer(millis(100)), None),
+    ] {
+        let engine = simulate("broadcast", gossip, millis(10));
+        let traffic = engine.heavy_traffic(engine.end_time());
+        let is_circulating = traffic.as_ref().map(|traffic| traffic.is_circulating);
+        assert_eq!(is_circulating, expected, "{gossip:?}");
+
+        // Half of the messages are acknowledgments, which would tell the user nothing.
+        if let Some(traffic) = traffic {
+            assert_eq!(traffic.body.header().unwrap().kind, "gossip");
+        }
     }
 }

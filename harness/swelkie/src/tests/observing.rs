@@ -311,8 +311,12 @@ fn catching_up_only_through_reads_is_a_defect() {
         "faults = { fault = [{ kind = 'partition', targets = 'n0', at = '0s' }] }",
     ));
     assert_eq!(report.validity, Validity::Valid);
-    let mut kinds = report.warnings.iter().map(|warning| warning.kind);
-    assert!(kinds.any(|kind| kind == WarningKind::NeededReads && kind.is_defect(None)));
+    let mut warnings = report.warnings.iter();
+    let warning = warnings
+        .find(|each| each.kind == WarningKind::NeededReads)
+        .unwrap();
+    assert!(warning.kind.is_defect(None));
+    assert!(warning.text.contains("lacks a timer"), "{warning:?}");
 }
 
 /// A node that, as n1, rejects a `COUNT` of writes before it accepts any.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie_analysis::check::{JournalAnalysis, OwnChecks, Requirements, check_run};
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{EndReason, Engine, FinishedRun};
@@ -82,6 +82,13 @@ fn run(
     engine.into_outcome()
 }
 
+fn check(outcome: &FinishedRun) -> CheckResult {
+    let requirements = Requirements::default();
+    check_run(outcome, &requirements, &OwnChecks::default(), |_| {
+        JournalAnalysis::default()
+    })
+}
+
 #[test]
 fn endless_forwarding_is_a_storm() {
     let latencies = [
@@ -115,12 +122,7 @@ fn endless_forwarding_is_a_storm() {
 #[test]
 fn storm_is_described_without_a_journal() {
     let outcome = run_storm(5, Latency::constant(Duration::from_millis(10)));
-    let checked = check_run(
-        &outcome,
-        &Requirements::default(),
-        &OwnChecks::default(),
-        |_| JournalAnalysis::default(),
-    );
+    let checked = check(&outcome);
     assert_eq!(
         (checked.verdict.validity, checked.exit_status.code()),
         (Validity::Invalid, 1)
@@ -131,7 +133,7 @@ fn storm_is_described_without_a_journal() {
         .iter()
         .map(|anomaly| anomaly.kind.as_str());
     assert_eq!(kinds.collect::<Vec<_>>(), ["message-storm"]);
-    insta::assert_snapshot!(checked.verdict.anomalies[0].text, @r#"645 copies of `{"message":0,"type":"broadcast"}` were in flight from n3 to n0 at 0.070 s. A node that forwards values must remember which it has forwarded, or gossip never stops"#);
+    insta::assert_snapshot!(checked.verdict.anomalies[0].text, @r#"645 copies of `{"message":0,"type":"broadcast"}` were in flight from n3 to n0 at 0.070 s. Let your node pass on only what is new, and wait before resending"#);
 }
 
 /// A node that gossips its full set every 50 ms, and queries all peers before it answers a read.
@@ -221,12 +223,7 @@ fn gossip_during_quorum_reads_is_no_storm() {
                 options.recovery_fixed = Some(fixed);
                 options.seed = Some(Seed(seed));
             });
-            let checked = check_run(
-                &outcome,
-                &Requirements::default(),
-                &OwnChecks::default(),
-                |_| JournalAnalysis::default(),
-            );
+            let checked = check(&outcome);
             assert_eq!(checked.warnings, []);
             let verdict = checked.verdict;
             assert_eq!(
@@ -297,12 +294,7 @@ fn queued_storm_loses_the_last_values() {
             })
         };
         let outcome = run(make_node, Latency::constant(Duration::ZERO), |_| ());
-        let checked = check_run(
-            &outcome,
-            &Requirements::default(),
-            &OwnChecks::default(),
-            |_| JournalAnalysis::default(),
-        );
+        let checked = check(&outcome);
         let kinds = checked
             .verdict
             .anomalies
@@ -366,7 +358,7 @@ impl Node for SlowStore {
 }
 
 #[test]
-fn storm_is_found_although_a_leaf_of_the_grid_still_answers() {
+fn slow_storm_is_named_and_does_not_pass() {
     for (seed, fixed) in itertools::iproduct!(1..=3, [false, true]) {
         let outcome = run(
             || Box::new(SlowStore::default()),
@@ -378,9 +370,28 @@ fn storm_is_found_although_a_leaf_of_the_grid_still_answers() {
                 options.seed = Some(Seed(seed));
             },
         );
+        let checked = check(&outcome);
+        assert_ne!(checked.verdict.validity, Validity::Valid, "{seed}, {fixed}");
+        let mut warnings = checked.warnings.iter();
         assert!(
-            matches!(outcome.end_reason, EndReason::Storm(_)),
-            "{seed}, {fixed}"
+            warnings.any(|warning| warning.text.contains("message storm")),
+            "{seed}, {fixed}: {checked:?}"
         );
     }
+}
+
+#[test]
+fn timeout_of_a_final_read_is_no_storm() {
+    let outcome = run(
+        || Box::new(QuorumReader::default()),
+        Latency::constant(Duration::from_secs(2)),
+        |options| {
+            options.node_count = Some(3);
+            options.time_limit = Some(Duration::from_secs(1));
+            options.rpc_timeout = Some(Duration::from_secs(3));
+            options.recovery = Some(Duration::ZERO);
+            options.storm_limit = Some(STORM_LIMIT);
+        },
+    );
+    assert_eq!(check(&outcome).verdict.validity, Validity::Unknown);
 }

@@ -191,9 +191,7 @@ impl Ranking<'_> {
         out.fact("conditions", &self.conditions());
         write_seeds(out, &self.results);
 
-        for node in self.guaranteed() {
-            write_skipped(out, node);
-        }
+        write_skipped(out, self.guaranteed());
         summary::warnings(out, &[self.saturated_samples(), self.warnings()].concat());
     }
 
