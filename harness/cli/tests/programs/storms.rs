@@ -13,7 +13,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::{Report, WarningKind};
 
 use crate::common::project::Project;
-use crate::common::{Run, command, eventually, nodes_directory, report_json, text, warning_text};
+use crate::common::{Run, command, eventually, report_json, split_words, warning_text};
 
 /// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
 fn cluster(script: &str, delay_ms: &str) -> Run {
@@ -222,50 +222,26 @@ fn reads_that_time_out_on_a_slow_network_are_no_storm() {
 
 #[test]
 #[ignore = "slow"]
-fn slow_suite_shows_its_traffic_and_keeps_its_warnings_when_interrupted() {
-    // On two nodes, each value bounces back and forth without multiplying. The first test would
-    // take hours.
+fn slow_simulation_shows_its_traffic_once() {
+    // Each value bounces back and forth between the two nodes, and the run would take hours.
     let project = Project::new();
-    let node = serde_json::json!(nodes_directory().join("storm.py"));
-    let suite = format!(
-        r#"
-        test = [{{ name = "endless" }}, {{ name = "second" }}, {{ name = "third" }}]
-        [defaults]
-        workload = "broadcast"
-        bin = {node}
-        args = ["0"]
-        sim = true
-        node-count = 2
-        latency = 1
-        rate = 1
-        time-limit = "10h"
-        seeds = [1]
-        "#
-    );
-    project.write("ci.toml", &suite);
-
-    let child = command(
-        project.root(),
-        &["suite", "ci.toml", "--jobs", "1", "--no-report"],
-    )
-    .stdout(Stdio::piped())
-    .stderr(File::create(project.path("stderr")).unwrap())
-    .spawn()
-    .unwrap();
+    let line = "test -w broadcast --builtin flood-forever --sim --node-count 2 --latency 1 \
+                --rate 1 --time-limit 100h --seed 1 --no-messages --no-report";
+    let mut child = command(project.root(), &split_words(line))
+        .stdout(Stdio::null())
+        .stderr(File::create(project.path("stderr")).unwrap())
+        .spawn()
+        .unwrap();
     eventually("the note", || {
-        project.read("stderr").contains("note: in `endless`")
+        project.read("stderr").contains("keep circulating")
     });
     kill_process(Pid::from_child(&child), Signal::INT).unwrap();
-    let summary = text(&child.wait_with_output().unwrap().stdout);
+    child.wait().unwrap();
 
     let progress = project.read("stderr");
-    assert_eq!(progress.matches("note: in").count(), 1, "{progress}");
-    assert!(progress.contains(r#""broadcast""#), "{progress}");
-    for expected in [
-        "a message kept circulating",
-        "store/broadcast/",
-        "SKIPPED  second and 1 other test never started: the suite was interrupted",
-    ] {
-        assert!(summary.contains(expected), "{summary}");
-    }
+    assert_eq!(
+        progress.matches("The most frequent").count(),
+        1,
+        "{progress}"
+    );
 }

@@ -142,6 +142,11 @@ fn analyze_journal(
     if store.write_error().is_some() {
         return analysis;
     }
+    // Skip the analysis after an interrupt. Reading a large journal takes seconds, and a run that
+    // does not stop quickly is abandoned without its warnings.
+    if matches!(outcome.end_reason, EndReason::Interrupted { .. }) {
+        return analysis;
+    }
     let nodes: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
 
     let spec = &resolved.spec;

@@ -1,6 +1,6 @@
 //! Tests of seeds, grouping, exit statuses and scheduling, using simulated runs.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
@@ -277,6 +277,56 @@ fn signal_cancels_current_and_remaining_runs() {
     let reason = "the suite was interrupted (signal 15)";
     assert!(skip_reason(&runs[0]).starts_with(reason), "{runs:?}");
     assert_eq!(skip_reason(&runs[2]), reason);
+}
+
+#[test]
+fn canceled_run_keeps_its_warnings_and_its_directory() {
+    /// Asks for the cancellation once a run has had enough messages for a warning.
+    struct Impatient<'a>(&'a AtomicBool);
+
+    impl Watcher for Impatient<'_> {
+        fn on_progress(&mut self, state: &SuiteState) {
+            let mut progress = state.active.iter().filter_map(|run| run.progress.as_ref());
+            if progress.any(|progress| progress.messages > 5000) {
+                self.0.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+
+    // Each value bounces back and forth between the two nodes.
+    let store = tempfile::tempdir().unwrap();
+    let mut tests = [
+        test_case("endless", "flood-forever", &[1]),
+        test_case("second", "flood", &[1]),
+        test_case("third", "flood", &[1, 2]),
+    ];
+    let spec = &mut tests[0].spec;
+    spec.node_count = Some(2);
+    spec.latency = Some(Duration::from_millis(10));
+    spec.time_limit = Some(Duration::from_secs(1_000_000));
+    spec.no_store = None;
+    spec.no_report = Some(true);
+    spec.store = Some(store.path().to_owned());
+
+    let is_canceled = AtomicBool::new(false);
+    let limits = SuiteLimits {
+        stop: &|| is_canceled.load(Ordering::Relaxed).then_some(2),
+        ..limits(1)
+    };
+    let runs = run_suite(&tests, &limits, &mut Impatient(&is_canceled));
+    let directory = runs[0].directory().unwrap();
+    assert!(directory.join("results.json").exists());
+
+    let mut out = SummaryWriter::new(false);
+    write_suite(&mut out, &results(&tests, &runs));
+    let text = out.into_text();
+    for expected in [
+        "a message kept circulating",
+        directory.to_str().unwrap(),
+        "SKIPPED  second and 1 other test never started: the suite was interrupted",
+    ] {
+        assert!(text.contains(expected), "{text}");
+    }
 }
 
 #[test]
