@@ -35,7 +35,7 @@ use super::state::{Status, Stdin};
 use crate::circumstances;
 use crate::context::{Context, Effect};
 use crate::io::Output;
-use crate::messaging::Packet;
+use crate::messaging::{DropReason, Packet};
 use crate::process::{ProcessId, ProcessKind};
 use crate::schema::check_reply_schema;
 use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
@@ -59,7 +59,8 @@ const HOLD_AFTER_SENDING: Duration = Duration::from_millis(50);
 /// The classification of a message to the *control client*, which sends `init` and `topology`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlReply {
-    /// The control client was waiting for the message, and has handled it.
+    /// The message was meant as the reply that the control client is waiting for, and has been
+    /// handled.
     Awaited,
     /// The message is an `init_ok` from a process that has already sent one.
     DuplicateInitOk,
@@ -193,6 +194,25 @@ impl Fleet {
             return ControlReply::Awaited;
         }
 
+        // Report a wrong `in_reply_to`, but keep waiting, because the right reply may still follow.
+        if let (Status::Init, "init_ok") | (Status::Topology, "topology_ok") =
+            (state.status, &*header.kind)
+            && let Some(node) = state.kind.node()
+        {
+            cx.record_drop(now, packet.id, DropReason::ClientGone);
+            cx.record_violation(now, node, ViolationKind::UnexpectedReply, || {
+                let found = match msg_id {
+                    Some(msg_id) => format!("with `in_reply_to` {msg_id}"),
+                    None => "without an integer `in_reply_to`".to_owned(),
+                };
+                format!(
+                    "sent `{}` {found}; expected {}, the `msg_id` of the request",
+                    header.kind, state.requests
+                )
+            });
+            return ControlReply::Awaited;
+        }
+
         if header.kind == "init_ok" && state.status.has_answered_init() {
             return ControlReply::DuplicateInitOk;
         }
@@ -239,7 +259,7 @@ impl Fleet {
                 let problem = format!(
                     "replied to {request} with `{}`; expected {}",
                     excerpt(body.as_bytes(), MAX_QUOTED_MESSAGE),
-                    expected_reply(request)
+                    expected_reply(request, state.requests)
                 );
                 self.fail(now, process, violation, &problem, cx);
             }
@@ -473,14 +493,14 @@ impl Fleet {
                 "{name} {problem}{}; expected {} and a newline on stdout, flushed (use \
                  `--init-timeout` to wait longer)",
                 self.partial_line_note(process),
-                expected_reply(request)
+                expected_reply(request, state.requests)
             )
         };
         self.fail_with(now, process, Some(violation), description, cx);
     }
 }
 
-/// Returns the outline of a successful reply to `request`.
-fn expected_reply(request: &str) -> String {
-    format!(r#"{{"type":"{request}_ok","in_reply_to":…}}"#)
+/// Returns the outline of a successful reply to the `request` that has this `msg_id`.
+fn expected_reply(request: &str, msg_id: u64) -> String {
+    format!(r#"{{"type":"{request}_ok","in_reply_to":{msg_id}}}"#)
 }
