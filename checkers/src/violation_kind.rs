@@ -111,6 +111,7 @@ impl ViolationKind {
             ViolationKind::NotJson
                 | ViolationKind::SeveralObjects
                 | ViolationKind::NotAMessage
+                | ViolationKind::IncompleteLine
                 | ViolationKind::UnknownDestination
                 | ViolationKind::UnexpectedReply
         )

@@ -24,6 +24,9 @@ pub struct Violation {
     pub node: usize,
     /// The time of the first occurrence.
     pub first_time: Time,
+    /// The time of the last occurrence.
+    #[serde(skip)]
+    pub last_time: Time,
     /// Number of occurrences.
     pub count: u64,
     /// A description of the first occurrence: what happened, what was expected, and how to fix it.
@@ -98,6 +101,7 @@ impl ViolationLog {
                 kind,
                 node,
                 first_time: now,
+                last_time: now,
                 count: 0,
                 description: description(),
                 stderr_tail: String::new(),
@@ -105,6 +109,7 @@ impl ViolationLog {
                 is_quoted: false,
             });
         violation.count += 1;
+        violation.last_time = now;
     }
 
     /// Removes the violation of this `kind` by `node`, because a more serious finding has replaced
@@ -128,10 +133,12 @@ impl ViolationLog {
     /// Looks for a violation that may explain a missing reply of `node`, such as a line that is not
     /// JSON. Returns its description, and marks it as quoted.
     pub(crate) fn quote_lost_reply(&mut self, node: usize) -> Option<&str> {
+        // Prefer a message that did go to a client. Any other line may only have been a log.
         let violation = self
             .entries
             .values_mut()
-            .find(|violation| violation.node == node && violation.kind.can_lose_reply())?;
+            .filter(|violation| violation.node == node && violation.kind.can_lose_reply())
+            .min_by_key(|violation| violation.kind != ViolationKind::UnexpectedReply)?;
         violation.is_quoted = true;
         Some(&violation.description)
     }

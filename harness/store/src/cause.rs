@@ -75,6 +75,8 @@ pub enum Reason {
     BlockedOnReply,
     /// A node fell silent while a reply to it lay unread in its stdin.
     UnreadReply,
+    /// A node wrote lines that reached no client, while requests to it timed out.
+    DiscardedReply,
     /// A sum lacks the adds that were acknowledged although their `cas` had failed.
     FailedCas,
     /// A read-modify-write of a service's key lost an update that the anomaly is about.
@@ -114,6 +116,7 @@ impl Reason {
             Reason::BlockedOnReply => "blocked-on-reply",
             Reason::Rounded => "rounded",
             Reason::UnreadReply => "unread-reply",
+            Reason::DiscardedReply => "discarded-reply",
             Reason::FailedCas => "failed-cas",
             Reason::Overwritten => "overwritten",
             Reason::ConvergedWrong => "converged-wrong",

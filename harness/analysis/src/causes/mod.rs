@@ -15,6 +15,7 @@
 //! Every anomaly belongs to exactly one cause. This module performs no I/O.
 
 mod counter;
+mod discarded_replies;
 mod duplicate_ids;
 mod malformed;
 mod missing;
@@ -38,6 +39,7 @@ use swelkie_store::report::{Cause, Reason};
 use crate::propagation::Propagation;
 use requests::RequestAnalysis;
 
+pub(crate) use discarded_replies::discarded_reply;
 pub use missing::explain_stored_value;
 pub(crate) use missing::explain_values;
 
@@ -137,6 +139,7 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
             text.push('.');
         }
     }
+    discarded_replies::add(&mut causes, anomalies, records);
     add_unexplained(&mut causes, anomalies);
     causes
 }

@@ -515,16 +515,7 @@ fn describe(run: &FinishedRun, ignored: &Ignored) -> String {
 /// nobody received.
 fn has_unusable_output(run: &FinishedRun) -> bool {
     let has_violation = run.violations.iter().any(|violation| {
-        matches!(
-            violation.kind,
-            ViolationKind::NotJson
-                | ViolationKind::NotAMessage
-                | ViolationKind::SeveralObjects
-                | ViolationKind::IncompleteLine
-                | ViolationKind::NotARequest
-                | ViolationKind::UnknownDestination
-                | ViolationKind::UnexpectedReply
-        )
+        violation.kind.can_lose_reply() || violation.kind == ViolationKind::NotARequest
     });
     let mut undelivered = run.undelivered.iter();
     has_violation || undelivered.any(|(reason, _)| reason != UndeliveredReason::NotAwaited)

@@ -9,6 +9,7 @@ use swelkie_store::report::{Cause, Reason, ViolationReport};
 
 use super::observations::Observations;
 use super::{Requirements, circumstances, sockets, stderr};
+use crate::causes::discarded_reply;
 
 /// The protocol violations that make a run invalid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -113,9 +114,21 @@ pub(super) fn non_fatal(
     run: &FinishedRun,
     observed: &Observations,
     causes: &[Cause],
+    anomalies: &[Anomaly],
 ) -> Vec<ViolationReport> {
-    let explains_run = |cause: &Cause| cause.reason == Some(Reason::MalformedReply);
-    let quotes_reply = causes.iter().any(explains_run);
+    let mut quoted = observed.quoted_violations.clone();
+    for cause in causes {
+        match cause.reason {
+            Some(Reason::MalformedReply) => quoted.push(ViolationKind::MalformedReply),
+            Some(Reason::DiscardedReply) => {
+                let first = &anomalies[cause.anomalies[0]];
+                let example = discarded_reply(first, &run.history, &run.violations);
+                quoted.extend(example.map(|violation| violation.kind));
+            }
+            _ => {}
+        }
+    }
+
     listed(run, &observed.circumstances)
         .filter(|violation| !violation.kind.is_fatal())
         .map(|violation| ViolationReport {
@@ -125,9 +138,7 @@ pub(super) fn non_fatal(
             first_ns: violation.first_time.nanos(),
             description: violation.description.clone(),
             stderr_tail: violation.stderr_tail.clone(),
-            quoted: violation.is_quoted
-                || observed.quoted_violations.contains(&violation.kind)
-                || (quotes_reply && violation.kind == ViolationKind::MalformedReply),
+            quoted: violation.is_quoted || quoted.contains(&violation.kind),
             fails_in_maelstrom: super::suits_maelstrom(run)
                 && ViolationKind::REJECTED_BY_MAELSTROM.contains(&violation.kind),
         })

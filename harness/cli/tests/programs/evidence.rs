@@ -115,6 +115,15 @@ fn hung_executable_gets_a_command_for_gdb() {
         &["--bin", "/usr/bin/perl", "--", "-e", script],
     );
     assert!(text.contains("--node n0 --gdb --at"), "{text}");
+
+    // This node only seems to hang.
+    let script = script.replace("1 while <>", r#"print "oops\n" while <>"#);
+    let text = output(
+        "test -w echo --node-count 1 --rate 20",
+        &["--bin", "/usr/bin/perl", "--", "-e", &script],
+    );
+    assert!(text.contains("unresponsive: n0 wrote"), "{text}");
+    assert!(!text.contains("--gdb"), "{text}");
 }
 
 #[test]

@@ -143,6 +143,42 @@ fn node_that_stops_reading_is_shown_its_last_line() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn discarded_reply_is_quoted_first() {
+    let report = |mode| {
+        let run = simulated("broadcast", "garbled.py", &[mode]).nodes(1);
+        run.report()
+    };
+    for (mode, quote) in [
+        ("quoted", r#""body": "{"#),
+        ("misrouted", "client"),
+        ("unfinished", "newline"),
+    ] {
+        let report = report(mode);
+        let cause = &report.causes[0];
+        let text = cause.description(&report.anomalies);
+        assert_eq!(cause.key, "unresponsive/discarded-reply", "{mode}: {text}");
+        assert!(text.lines().next().unwrap().contains(quote), "{text}");
+        assert!(report.violations.iter().all(|each| each.quoted), "{mode}");
+    }
+
+    // This node also wrote to stdout while it was working.
+    assert_eq!(report("chatty").causes[0].key, "unresponsive");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn wrong_in_reply_to_is_shown_beside_the_expected_one() {
+    let run = simulated("broadcast", "garbled.py", &["stale-id"]).nodes(1);
+    let report = assert_verdict(&run, Validity::Invalid, &["topology-timeout"]);
+    let text = &report.anomalies[0].text;
+    assert!(
+        text.starts_with("n0 sent `topology_ok` with `in_reply_to` 1; expected 2,"),
+        "{text}"
+    );
+}
+
+#[test]
 #[ignore = "slow"]
 fn busy_waiting_is_noted_once() {
     let node = nodes_directory().join("polling_echo.py");

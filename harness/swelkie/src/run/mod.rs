@@ -25,7 +25,7 @@ use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::programs::is_compiled;
 use swelkie_engine::{Config, EndReason};
 use swelkie_spec::RunSpec;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Reason, Report};
 use swelkie_store::store::Store;
 use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::{debug, info, info_span};
@@ -247,9 +247,13 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
         report.run.live_command = Some(resolved.harness.live_command(&report.spec));
     }
 
+    // A node whose replies were discarded only seems to hang, so a debugger would show nothing.
     let hang = report
-        .anomalies
+        .causes
         .iter()
+        .filter(|cause| cause.reason != Some(Reason::DiscardedReply))
+        .flat_map(|cause| &cause.anomalies)
+        .map(|&index| &report.anomalies[index])
         .find(|anomaly| check::is_hang(anomaly));
     if let Some(hang) = hang
         && hang.crash.is_none()
