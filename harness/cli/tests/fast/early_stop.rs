@@ -39,6 +39,16 @@ fn stopped_run_says_so_and_can_be_replayed_and_shrunk() {
 }
 
 #[test]
+fn added_test_that_stops_early_shows_no_limit() {
+    let directory = tempfile::tempdir().unwrap();
+    let command = "suite glomers/2 --builtin broken-id-reuse --sim --seed 1 --no-store";
+    let output = stdout(&directory, command, 1);
+
+    let row = output.lines().find(|line| line.contains(" *  "));
+    assert!(row.expect(&output).ends_with("FAILED"), "{output}");
+}
+
+#[test]
 fn suite_stops_a_run_unless_it_expects_a_kind() {
     let directory = tempfile::tempdir().unwrap();
     let run_suite = |expectation: &str| {
@@ -62,6 +72,7 @@ fn suite_stops_a_run_unless_it_expects_a_kind() {
     let stopped = run_suite("");
     assert!(stopped.contains("not measured"), "{stopped}");
     assert!(!stopped.contains("not met"), "{stopped}");
+    assert!(stopped.contains("FAILED  (duplicate-id)"), "{stopped}");
 
     let whole = run_suite("expect = { validity = 'invalid', kind = 'lost' }");
     assert!(whole.contains(" --run-to-end"), "{whole}");

@@ -31,15 +31,15 @@ struct Score {
     label: String,
     measured: String,
     limit: String,
-    /// The reason why the metric does not pass, or nothing.
-    remark: &'static str,
+    shortfall: Option<Shortfall>,
     is_lower_bound: bool,
 }
 
-impl Score {
-    fn meets_limit(&self) -> bool {
-        !self.limit.is_empty() && self.remark.is_empty()
-    }
+/// The reason why a metric does not pass its limit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shortfall {
+    NotMet,
+    NotMeasured,
 }
 
 /// Returns the scorecard, with a row for each metric of each test. Returns `None` if it would add
@@ -85,7 +85,12 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
         for score in scores {
             let mut row = Vec::from(std::mem::take(&mut heading));
             row.extend([score.label, score.measured, score.limit]);
-            row.push(score.remark.to_owned());
+            let remark = match score.shortfall {
+                Some(Shortfall::NotMet) => "not met",
+                Some(Shortfall::NotMeasured) => "not measured",
+                None => "",
+            };
+            row.push(remark.to_owned());
             rows.push(row);
             if test.counts().failed > 0 {
                 // This is the row's index in the table, where a row of titles comes first.
@@ -115,12 +120,14 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
 }
 
 /// Moves a reason for the failure of `test` to the front of `scores`, because the first score
-/// shares its row with the word `FAILED`. The reason is a limit that was not met or not measured.
-/// If there is none, and the first score would be a limit that was met, the most frequent anomaly
-/// is inserted before it.
+/// shares its row with the word `FAILED`. The reason is a limit that was not met. If there is
+/// none, and the first score would be another limit, the most frequent anomaly is inserted before
+/// it. A limit that was not measured is usually a consequence of that anomaly.
 fn lead_with_failure(test: &TestResults, scores: &mut Vec<Score>) {
-    scores.sort_by_key(|score| score.remark.is_empty());
-    if scores.first().is_some_and(Score::meets_limit)
+    scores.sort_by_key(|score| score.shortfall != Some(Shortfall::NotMet));
+    if let Some(first) = scores.first()
+        && !first.limit.is_empty()
+        && first.shortfall != Some(Shortfall::NotMet)
         && let Some(anomaly) = group_anomalies(test.runs).first()
     {
         let reason = Score {
@@ -161,9 +168,9 @@ fn scores(test: &TestResults) -> Vec<Score> {
         .iter()
         .filter_map(|metric| score(test, metric))
         // For a test that Swelkie has added to a Gossip Glomers challenge, show only the limits
-        // that were not met or not measured. Such a test has an unusual load, so its other figures
-        // say little about the node.
-        .filter(|score| test.test.added.is_none() || !score.remark.is_empty())
+        // that were not met. Such a test has an unusual load, so its other figures say little about
+        // the node.
+        .filter(|score| test.test.added.is_none() || score.shortfall == Some(Shortfall::NotMet))
         .collect()
 }
 
@@ -179,15 +186,15 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
     let summaries = || runs.iter().filter_map(|run| run.summary());
     let worst = metric.worst(runs.iter().copied()).map(|worst| worst.value);
 
-    let remark = match (metric.limit, worst) {
+    let shortfall = match (metric.limit, worst) {
         (None, None) => return None,
         // Omit a zero that has no limit. A single node, for example, sends no messages and has no
         // latency.
         (None, Some(value)) if value.as_f64() == 0.0 => return None,
-        (None, Some(_)) => "",
-        (Some(limit), Some(value)) if !limit.holds_for(value) => "not met",
-        (Some(_), _) if summaries().all(|run| run.metrics.contains_key(&metric.name)) => "",
-        (Some(_), _) => "not measured",
+        (None, Some(_)) => None,
+        (Some(limit), Some(value)) if !limit.holds_for(value) => Some(Shortfall::NotMet),
+        (Some(_), _) if summaries().all(|run| run.metrics.contains_key(&metric.name)) => None,
+        (Some(_), _) => Some(Shortfall::NotMeasured),
     };
 
     let is_lower_bound =
@@ -201,7 +208,7 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
         label: label(&metric.name, test.test.spec.workload()),
         measured,
         limit: metric.limit.map(format_limit).unwrap_or_default(),
-        remark,
+        shortfall,
         is_lower_bound,
     })
 }
