@@ -254,8 +254,10 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
 
     terminal::set_color(cli.color);
     let definition = maelstrom::adapt(Cli::definition(&registry), &arguments[0]);
-    for warning in flags::overridden(definition, arguments) {
-        terminal::warn(&warning);
+    terminal::warn_all(&flags::overridden(definition, arguments));
+    // After `--`, `replay` takes the whole command of a node, and has no such options itself.
+    if !matches!(cli.command, Command::Replay(_)) {
+        terminal::warn_all(&flags::passed_to_nodes(arguments));
     }
     // A built-in node installs its own subscriber, to record a profile.
     if !matches!(cli.command, Command::Node { .. }) {

@@ -678,6 +678,18 @@ fn serve_defaults_to_maelstrom_port() {
 }
 
 #[test]
+fn faults_and_limits_among_the_arguments_of_a_node_cause_a_warning() {
+    let warnings = |line: &str| crate::flags::passed_to_nodes(&words(line));
+    for option in ["--nemesis kill", "--faults=a.toml", "--assert ops.ok>1"] {
+        let found = warnings(&format!("test --bin python3 -- node.py {option}"));
+        let flag = option.split([' ', '=']).next().unwrap();
+        assert!(matches!(&found[..], [only] if only.starts_with(flag)));
+    }
+    let harmless = "test --nemesis kill -- --seed 1 --asserts nemesis";
+    assert_eq!(warnings(harmless), [""; 0]);
+}
+
+#[test]
 fn overridden_value_causes_a_warning() {
     let warnings = |line: &str| {
         let line = words(&format!("swelkie {line}"));

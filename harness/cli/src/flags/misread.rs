@@ -1,6 +1,6 @@
 //! Explains the mistakes on a command line for which clap's own error would not help: a stray word,
 //! an option of another command, and an option that was copied from a page that typesets its
-//! hyphens as a dash. The words after `--` are never examined.
+//! hyphens as a dash. The words after `--` belong to the nodes, and can only cause a warning.
 
 use std::ffi::{OsStr, OsString};
 
@@ -28,6 +28,22 @@ const COUNTERPARTS: [(&str, &str, &str); 10] = [
 
 /// The commands that measure gossip, whose options are easily confused.
 const MEASURING_COMMANDS: [&[&str]; 2] = [&["compare"], &["lab", "threshold"]];
+
+/// Returns a warning for each option after `--` without which a test would pass too easily. Other
+/// options are left alone, because a node may well have its own `--seed`.
+pub(crate) fn passed_to_nodes(arguments: &[OsString]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for key in [Key::Nemesis, Key::Faults, Key::Assert] {
+        let flag = format!("--{}", key.name());
+        let mut words = arguments.iter().skip_while(|word| *word != "--");
+        if words.any(|word| word.to_string_lossy().split('=').next() == Some(&flag)) {
+            warnings.push(format!(
+                "{flag} is passed to your node; if you meant it for Swelkie, put it before `--`"
+            ));
+        }
+    }
+    warnings
+}
 
 /// Returns `true` for the characters that editors and web pages put in the place of a hyphen.
 fn is_typographic_dash(character: char) -> bool {

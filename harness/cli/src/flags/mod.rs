@@ -18,7 +18,9 @@ use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Key, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
-pub(crate) use misread::{explain_unknown_argument, reject_dashes, stray_word_help};
+pub(crate) use misread::{
+    explain_unknown_argument, passed_to_nodes, reject_dashes, stray_word_help,
+};
 pub(crate) use repetition::overridden;
 
 pub(crate) const STRESS_COUNT: &str = "stress-count";
