@@ -1,4 +1,4 @@
-//! `swelkie report`: writes the HTML report of a stored run.
+//! `swelkie report`: writes the HTML report of a stored run, or finds that of many runs.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -19,7 +19,8 @@ use super::{print, terminal};
 /// The text at the end of `swelkie report --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie report --open                      open the latest run's report.html in a browser
+  swelkie report --open                      open the latest report in a browser
+  swelkie report --open store/suite/ci-1     open the report of a suite, a hunt or an experiment
   swelkie report --from 5s --to 8s --out part.html
   swelkie report store/broadcast/latest --limit 100000
 
@@ -75,11 +76,32 @@ fn saturating_nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Writes the report. Returns the exit status.
-#[expect(clippy::disallowed_methods, reason = "prints the elapsed time")]
+/// Finds or writes the report. Returns the exit status.
 pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
+    // The options that shape a report apply only to a single run.
+    let window = arguments.window()?;
+    let needs_run = arguments.out.is_some() || window != HtmlOptions::default().window;
+    let path = match arguments.selection.page() {
+        Some(page) if !needs_run => {
+            print(&format!("{}\n", page.display()))?;
+            page
+        }
+        _ => write_report(arguments, window)?,
+    };
+
+    if arguments.open
+        && let Err(error) = terminal::open_in_browser(&path)
+    {
+        eprintln!("{error:#}; open the file above manually");
+    }
+    Ok(ExitStatus::Success)
+}
+
+/// Writes the report of the selected run, and prints and returns its path.
+#[expect(clippy::disallowed_methods, reason = "prints the elapsed time")]
+fn write_report(arguments: &ReportArguments, window: Window) -> Result<PathBuf> {
     let options = HtmlOptions {
-        window: arguments.window()?,
+        window,
         ..HtmlOptions::default()
     };
     let directory = arguments.selection.directory()?;
@@ -108,11 +130,5 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
         report.messages,
         short_duration(start.elapsed())
     ))?;
-
-    if arguments.open
-        && let Err(error) = terminal::open_in_browser(&path)
-    {
-        eprintln!("{error:#}; open the file above manually");
-    }
-    Ok(ExitStatus::Success)
+    Ok(path)
 }

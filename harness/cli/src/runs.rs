@@ -8,6 +8,7 @@ use itertools::Itertools as _;
 use swelkie::replay::Execution;
 use swelkie::{ExitStatus, Harness, Variable};
 use swelkie_protocol::text::list;
+use swelkie_report::serve::{newest_page, page_in};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_store::archive::{self, Archive};
@@ -46,6 +47,27 @@ impl RunSelector {
         match &self.run {
             Some(run) => find_run(run, &self.store),
             None => latest_run(&self.store),
+        }
+    }
+
+    /// Returns the page of the selected suite, comparison, hunt or experiment, or `None` if a
+    /// single run is selected. By default, whichever finished last is selected.
+    pub(crate) fn page(&self) -> Option<PathBuf> {
+        if let Some(name) = &self.run {
+            return page_in(Path::new(name)).or_else(|| page_in(&self.store.join(name)));
+        }
+
+        // A store that was downloaded from CI has neither the link nor its original times, and
+        // stands for its failed run.
+        let latest = self.store.join("latest");
+        if !latest.is_symlink() && latest_run(&self.store).is_ok() {
+            return None;
+        }
+        let (page, saved) = newest_page(&self.store)?;
+        let results = latest.join("results.json").metadata();
+        match results.and_then(|file| file.modified()) {
+            Ok(run_ended) if run_ended > saved => None,
+            _ => Some(page),
         }
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use swelkie_report::summary::SummaryWriter;
 
@@ -84,6 +84,10 @@ pub(crate) fn display_name(text: &str) -> String {
     swelkie_protocol::text::excerpt(text.as_bytes(), 64)
 }
 
+/// The time for which the program that opens a browser is given the chance to fail. If it succeeds,
+/// it may keep running until the browser is closed.
+const OPENER_PATIENCE: Duration = Duration::from_secs(2);
+
 /// Opens a file in a browser, without waiting for the browser to exit.
 pub(crate) fn open_in_browser(file: &Path) -> Result<()> {
     let opener = if cfg!(target_os = "macos") {
@@ -100,8 +104,12 @@ pub(crate) fn open_in_browser(file: &Path) -> Result<()> {
         .with_context(|| format!("cannot open a browser with {opener}"))?;
 
     // Reap the child, which would otherwise remain a zombie for as long as `serve` runs.
-    thread::spawn(move || child.wait());
-    Ok(())
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || sender.send(child.wait()));
+    match receiver.recv_timeout(OPENER_PATIENCE) {
+        Ok(Ok(status)) if !status.success() => bail!("{opener} could not open a browser"),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the width of stdout: `COLUMNS` if set, else the terminal's, or `None` for a pipe.

@@ -14,6 +14,7 @@ use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::{Report, Warning, WarningKind};
 
+use crate::common::project::Project;
 use crate::common::{OPENER, Run, program, quote, redact, swelkie, text};
 
 /// JSON strings with which a node could try to inject markup or control characters.
@@ -415,6 +416,52 @@ fn size_limits_are_listed_as_omissions() {
         },
     ];
     insta::assert_snapshot!(redact(&limited.map(omissions).join("\n\n")));
+}
+
+#[test]
+fn report_command_finds_the_report_that_was_printed_last() {
+    let project = Project::new();
+    let path_of = |command: &str| {
+        let found = project.run(command);
+        let path = found.stdout.split_whitespace().next();
+        fs::canonicalize(project.path(path.expect(&found.stderr))).unwrap()
+    };
+
+    let short = "--node-count 2 --time-limit 1 --rate 5 --seed 1";
+    for command in [
+        "lab threshold --builtin sample --vary fanout --n 3 --target 50%".to_owned(),
+        format!("compare --builtin flood --builtin hub {short}"),
+        format!("test -w echo --builtin echo --sim {short}"),
+        format!("hunt -w echo --builtin echo --stress-count 1 {short}"),
+        format!("test -w echo --builtin echo --sim --test-count 2 {short}"),
+    ] {
+        let finished = project.run(&command);
+        let mut words = finished.stdout.split_whitespace();
+        let printed = words.rfind(|word| word.ends_with(".html")).expect(&command);
+        let expected = project.path(printed);
+        assert_eq!(path_of("report"), expected, "{command}");
+
+        let directory = Path::new(printed).parent().unwrap();
+        assert_eq!(path_of(&format!("report {}", quote(directory))), expected);
+    }
+
+    // A range of time exists only in a run.
+    let run = fs::canonicalize(project.path("store/latest")).unwrap();
+    assert_eq!(path_of("report --to 1s"), run.join("report.html"));
+}
+
+#[test]
+fn report_command_says_if_no_browser_starts() {
+    let project = Project::new();
+    project.run("test -w echo --builtin echo --sim --time-limit 1");
+    project.write_script(OPENER, "exit 3");
+
+    let mut open = program();
+    open.args(["report", "--open"])
+        .current_dir(project.root())
+        .env("PATH", project.root());
+    let stderr = text(&open.output().unwrap().stderr);
+    assert!(stderr.contains("could not open a browser"), "{stderr}");
 }
 
 #[test]

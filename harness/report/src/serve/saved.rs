@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::ffi::OsString;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use swelkie_store::archive;
@@ -53,4 +53,19 @@ pub(super) fn list(store: &Path) -> io::Result<Vec<SavedPage>> {
 
     pages.sort_by_key(|page| Reverse(page.modified));
     Ok(pages)
+}
+
+/// Returns the path of the page that has been saved in `directory`, if there is one.
+#[must_use]
+pub fn page_in(directory: &Path) -> Option<PathBuf> {
+    let page = SavedPage::open(directory, &[]).ok()?;
+    Some(directory.join(page.entry.kind.file_name()))
+}
+
+/// Returns the path of the newest page in `store`, and the time at which it was saved.
+#[must_use]
+pub fn newest_page(store: &Path) -> Option<(PathBuf, SystemTime)> {
+    let page = list(store).ok()?.into_iter().next()?;
+    let directory = store.join(PathBuf::from_iter(page.directory));
+    Some((directory.join(page.entry.kind.file_name()), page.modified))
 }
