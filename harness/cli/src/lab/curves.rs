@@ -58,11 +58,9 @@ pub(super) fn run(
         }
 
         let mut facts = vec![Fact::new("seed", seed.0)];
-        facts.extend(
-            commands
-                .iter()
-                .map(|(_, command)| Fact::command("compare", command)),
-        );
+        for command in &commands {
+            facts.push(Fact::command("compare", command));
+        }
         let page = Page {
             kind: PageKind::Experiment,
             badge: (!is_finished).then_some(Badge::Incomplete),
@@ -140,13 +138,13 @@ fn store(curves: &[Curve], directory: &Path) -> Result<()> {
         .map_err(usage_error)
 }
 
-/// Returns the commands that compare the program with a built-in strategy, each after a sentence
-/// that introduces it. Stores the schedule that the commands need in `directory`.
+/// Returns the commands that compare the program with a built-in strategy. Stores the schedule
+/// that the commands need in `directory`.
 fn compare_commands(
     curves: &[Curve],
     program: &NodeProgram,
     directory: &Path,
-) -> Result<Vec<(String, String)>> {
+) -> Result<Vec<String>> {
     let mut commands = Vec::new();
     for curve in curves {
         let Some(rematch) = curve.rematch() else {
@@ -158,19 +156,13 @@ fn compare_commands(
             let path = file.insert(directory.join(SCHEDULE_FILE));
             fs::write(path, schedule.text().as_bytes())?;
         }
-
-        let mut sentence =
-            "To see your node beside its baseline under the same conditions".to_owned();
-        if curves.len() > 1 {
-            sentence += &format!(" ({})", curve.heading());
-        }
-        let command = program.compare_command(&rematch, curve.cell(), file.as_deref())?;
-        commands.push((sentence + ", run:", command));
+        commands.push(program.compare_command(&rematch, curve.cell(), file.as_deref())?);
     }
     Ok(commands)
 }
 
-fn format_summary(curves: &[Curve], commands: &[(String, String)], directory: &Path) -> String {
+/// Formats the answers. To keep them on the screen, most measurements are left to the HTML report.
+fn format_summary(curves: &[Curve], commands: &[String], directory: &Path) -> String {
     let mut out = results::summary_writer();
     for (index, curve) in curves.iter().enumerate() {
         if index > 0 {
@@ -179,17 +171,19 @@ fn format_summary(curves: &[Curve], commands: &[(String, String)], directory: &P
         for sentence in curve.conclusion() {
             out.wrapped(&safe(&sentence), 2);
         }
-        results::write_table(&mut out, &curve.table());
-        out.blank_line();
-        for note in curve.notes() {
+    }
+
+    if let [curve] = curves {
+        results::write_table(&mut out, &curve.brief_table());
+        for note in curve.brief_notes() {
             out.wrapped(&safe(&note), 2);
         }
     }
+    out.blank_line();
     results::write_page_path(&mut out, directory);
 
-    for (sentence, command) in commands {
-        out.blank_line();
-        out.wrapped(sentence, 2);
+    if let ([_], [command]) = (curves, commands) {
+        out.line("To see your node beside its baseline under the same conditions, run:");
         out.line(&safe(command));
     }
     out.into_text()

@@ -163,6 +163,12 @@ fn program_has_a_threshold() {
         .unwrap();
     assert!((48.0..65.0).contains(&reached), "{search}");
     assert!(search.stdout.contains("Neither your node nor"), "{search}");
+
+    // The answer stays on the screen, and the other settings are in the report.
+    assert!(search.stdout.lines().count() <= 22, "{search}");
+    let results = result_directories(project.root()).remove(0);
+    let page = std::fs::read_to_string(results.join("report.html")).unwrap();
+    assert!(page.contains("p=0.00") && !search.stdout.contains("p=0.00"));
 }
 
 #[test]
@@ -175,8 +181,12 @@ fn baseline_on_a_complete_graph_does_not_send_back() {
         "lab threshold --bin python3 --vary p=1..2 --n 2 --target 0.1%,80% --trials 100 -- share.py {p}",
     );
 
-    let cost: f64 = row(&search.stdout, "sample:")[2].parse().unwrap();
-    assert!(cost <= 1.0, "{search}");
+    let results = result_directories(project.root()).remove(0);
+    let csv = std::fs::read_to_string(results.join("settings.csv")).unwrap();
+    let sampling = csv.lines().rfind(|line| line.contains("sample:"));
+    // The column `messages-per-value` is the fifth from the end.
+    let cost = sampling.expect(&csv).rsplit(',').nth(4).unwrap();
+    assert!(cost.parse::<f64>().unwrap() <= 1.0, "{csv}");
     assert!(search.stderr.contains("2 nodes, target 80%:"), "{search}");
 }
 

@@ -14,7 +14,7 @@ use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
 use super::baselines::Obstacle;
 use super::comparison::{compared, format_messages};
-use super::rows::{Figures, Row, Side, borders, cheapest, tail};
+use super::rows::{Figures, Row, Side, around, borders, cheapest, tail};
 use super::steps::Step;
 use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::effect::Activity;
@@ -32,8 +32,8 @@ pub struct Rematch {
 }
 
 impl Curve {
-    /// Returns the paragraphs that summarize the [table](Curve::table): the [answer](Curve::answer),
-    /// the comparison with sampling, and the details.
+    /// Returns the paragraphs that summarize the measurements: the [answer](Curve::answer),
+    /// the comparison with sampling, and what limits the answer.
     #[must_use]
     pub fn conclusion(&self) -> Vec<String> {
         let mut paragraphs = Vec::new();
@@ -42,13 +42,12 @@ impl Curve {
         }
         paragraphs.push(self.answer());
         paragraphs.extend(self.comparison());
-        paragraphs.extend(self.details());
+        paragraphs.extend(self.caveats());
         paragraphs
     }
 
-    /// Returns the paragraphs that say which settings are not enough or undecided, and what limits
-    /// the answer.
-    pub(crate) fn details(&self) -> Vec<String> {
+    /// Returns the paragraphs that say what limits the answer, such as the undecided settings.
+    pub(crate) fn caveats(&self) -> Vec<String> {
         let rows = self.rows();
         let mut paragraphs = Vec::new();
 
@@ -58,17 +57,6 @@ impl Curve {
                  neighbors, while `{SAMPLING}` and `{FLOODING}` kept to the topology. To put them on \
                  equal terms, pass --topology total."
             ));
-        }
-        for stretch in rows.chunk_by(|left, right| left.verdict == right.verdict) {
-            if let [first, .., last] = stretch
-                && first.verdict == Some(Side::Enough)
-            {
-                paragraphs.push(format!(
-                    "Every tested setting from {} to {} met the target.",
-                    self.label(first),
-                    self.label(last)
-                ));
-            }
         }
         // Warn if a row at the edge of a range of sufficient settings has a verdict that is only
         // implied by a neighbor. Such a row may have as few as two runs.
@@ -81,6 +69,29 @@ impl Curve {
             let is_flawless = rows.iter().all(Row::is_flawless);
             paragraphs.push(irrelevance(&self.question.parameter, is_flawless));
         }
+        paragraphs.extend(self.describe_undecided(&rows));
+        if let Some(row) = cheapest(&rows) {
+            paragraphs.extend(self.compare_with_flooding(row));
+        }
+        paragraphs
+    }
+
+    /// Returns the paragraphs that describe the settings beyond the answer, for the HTML report.
+    pub(crate) fn details(&self) -> Vec<String> {
+        let rows = self.rows();
+        let mut paragraphs = Vec::new();
+
+        for stretch in rows.chunk_by(|left, right| left.verdict == right.verdict) {
+            if let [first, .., last] = stretch
+                && first.verdict == Some(Side::Enough)
+            {
+                paragraphs.push(format!(
+                    "Every tested setting from {} to {} met the target.",
+                    self.label(first),
+                    self.label(last)
+                ));
+            }
+        }
         for row in borders(&rows, Side::Short) {
             paragraphs.push(format!(
                 "{} is not enough: {} of the values reached all nodes.",
@@ -88,8 +99,6 @@ impl Curve {
                 format_share(row.share())
             ));
         }
-        paragraphs.extend(self.describe_undecided(&rows));
-
         if let Some(row) = compared(&rows)
             && row.is_flawless()
         {
@@ -98,9 +107,6 @@ impl Curve {
                 self.label(row),
                 counted(row.figures.runs, "run", "runs")
             ));
-        }
-        if let Some(row) = cheapest(&rows) {
-            paragraphs.extend(self.compare_with_flooding(row));
         }
         paragraphs
     }
@@ -327,12 +333,27 @@ impl Curve {
     }
 
     /// Returns a table of all settings that were tried, followed by the baselines.
+    pub(crate) fn table(&self) -> Table {
+        self.table_of(&self.rows())
+    }
+
+    /// Returns a table of the best setting and its neighbors, followed by the baselines.
     #[must_use]
-    pub fn table(&self) -> Table {
-        let settings = self
-            .rows()
-            .into_iter()
-            .map(|row| (self.label(&row), row.figures));
+    pub fn brief_table(&self) -> Table {
+        self.table_of(&self.brief_rows())
+    }
+
+    fn brief_rows(&self) -> Vec<Row> {
+        let rows = self.rows();
+        let best = compared(&rows).map(|row| row.candidate);
+        match rows.iter().position(|row| Some(row.candidate) == best) {
+            Some(index) => around(&rows, index).to_vec(),
+            None => rows,
+        }
+    }
+
+    fn table_of(&self, settings: &[Row]) -> Table {
+        let settings = settings.iter().map(|row| (self.label(row), row.figures));
         let mut rows = Vec::new();
         for (name, figures) in settings.chain(self.baseline_rows()) {
             let mark = if figures.is_spreading { " *" } else { "" };
@@ -361,10 +382,40 @@ impl Curve {
         }
     }
 
-    /// Returns the lines that belong below the table.
+    /// Returns the lines that belong below the [table](Curve::table).
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let mut notes = self.notes_on(&self.rows());
+
+        let origin = if self.wait() > self.question.recovery {
+            "longer than --recovery, to let values cross this network"
+        } else {
+            "--recovery"
+        };
+        notes.push(format!(
+            "Each run broadcasts {VALUES_PER_RUN} values at {} per second (--rate), and then waits {} s ({origin}).",
+            self.question.rate,
+            self.wait().as_secs_f64()
+        ));
+        let baselines = self.baselines.as_ref();
+        if baselines.is_some_and(|all| all.tuned.is_some()) {
+            notes.push(format!(
+                "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to random \
+                 neighbors. Its row has the cheapest probability or fanout that comes close to your \
+                 node's reliability."
+            ));
+        }
+        notes
+    }
+
+    /// Returns the lines that belong below the [brief table](Curve::brief_table).
     #[must_use]
-    pub fn notes(&self) -> Vec<String> {
-        let shown: Vec<Figures> = self.rows().iter().map(|row| row.figures).collect();
+    pub fn brief_notes(&self) -> Vec<String> {
+        self.notes_on(&self.brief_rows())
+    }
+
+    /// Explains what is unusual about a table of these `settings`.
+    fn notes_on(&self, settings: &[Row]) -> Vec<String> {
+        let shown: Vec<Figures> = settings.iter().map(|row| row.figures).collect();
         let mut notes = Vec::new();
         if shown.iter().any(|row| row.is_spreading) {
             notes.push("* Values were still spreading shortly before the runs ended. With a longer --recovery, more of them may arrive.");
@@ -395,18 +446,8 @@ impl Curve {
         }
 
         let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();
-        let origin = if self.wait() > self.question.recovery {
-            "longer than --recovery, to let values cross this network"
-        } else {
-            "--recovery"
-        };
-        notes.push(format!(
-            "Each run broadcasts {VALUES_PER_RUN} values at {} per second (--rate), and then waits {} s ({origin}).",
-            self.question.rate,
-            self.wait().as_secs_f64()
-        ));
         notes.extend(self.describe_faults());
-        notes.extend(self.describe_baselines());
+        notes.extend(self.describe_obstacle());
         notes
     }
 
@@ -438,32 +479,21 @@ impl Curve {
         Some(text)
     }
 
-    /// Explains the last rows of the table, or says why they are missing.
-    fn describe_baselines(&self) -> Option<String> {
-        if let Some(obstacle) = self.obstacle {
-            let reason = match obstacle {
-                Obstacle::UnsupportedFault => {
-                    "the lab cannot inject these faults into a built-in strategy. It supports timed \
-                     faults with fixed targets, other than those of clocks and disks."
-                }
-                Obstacle::ChangingFaults => {
-                    "the faults change during a run. The lab measures a strategy with \
-                     a single value, so its faults must start at 0s and outlast the broadcasts."
-                }
-            };
-            return Some(format!(
-                "`{SAMPLING}` and `{FLOODING}` are left out of the table, because {reason}"
-            ));
-        }
-
-        let tuned = self.baselines.as_ref()?.tuned.as_ref();
-        tuned.map(|_| {
-            format!(
-                "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to random \
-                 neighbors. Its row has the cheapest probability or fanout that comes close to your \
-                 node's reliability."
-            )
-        })
+    /// Says why the table has no baselines, if the faults are the reason.
+    fn describe_obstacle(&self) -> Option<String> {
+        let reason = match self.obstacle? {
+            Obstacle::UnsupportedFault => {
+                "the lab cannot inject these faults into a built-in strategy. It supports timed \
+                 faults with fixed targets, other than those of clocks and disks."
+            }
+            Obstacle::ChangingFaults => {
+                "the faults change during a run. The lab measures a strategy with \
+                 a single value, so its faults must start at 0s and outlast the broadcasts."
+            }
+        };
+        Some(format!(
+            "`{SAMPLING}` and `{FLOODING}` are left out of the table, because {reason}"
+        ))
     }
 }
 

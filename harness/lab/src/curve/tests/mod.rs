@@ -237,7 +237,7 @@ fn lucky_runs_confirm_nothing_once_whole_runs_have_failed() {
         let mut curve = curve("1..24");
         curve.question.sampling.target = 0.99;
         let found = search(curve, &model, seed);
-        let text = found.conclusion().join(" ");
+        let text = [found.conclusion(), found.details()].concat().join(" ");
         assert!(
             text.contains("do not show which x") && text.contains("no value was lost in"),
             "{text}"
@@ -313,6 +313,14 @@ fn answer_names_every_sufficient_setting_if_the_results_change_twice() {
     let hump = model(|x| f64::from((2.0..=4.0).contains(&x)));
     let answer = search(curve("1..5"), &hump, 0).answer();
     assert!(answer.contains(" x=2, x=3 and x=4 are enough"), "{answer}");
+}
+
+#[test]
+fn brief_table_has_the_answer_and_its_neighbors() {
+    let found = search(curve("1..24"), &model(|x| f64::from(x >= 8.0)), 0);
+    let rows = found.brief_table().rows;
+    assert!(found.table().rows.len() > rows.len());
+    assert_eq!((rows.len(), &*rows[0][0], &*rows[1][0]), (3, "x=7", "x=8"));
 }
 
 #[test]
@@ -415,6 +423,7 @@ fn sentences_summarize_the_table() {
         let found = search(curve("1..24"), &model, 0);
         let mut lines = vec![format!("# {name}")];
         lines.extend(found.conclusion());
+        lines.extend(found.details());
         lines.push(found.table().render(None));
         if model.is_periodic {
             lines.extend(found.notes());

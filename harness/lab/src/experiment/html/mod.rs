@@ -90,6 +90,7 @@ pub fn render_curves(curves: &[Curve]) -> Markup {
                 @if curves.len() > 1 { h2 { (curve.heading()) } }
                 @if let Some(comparison) = curve.comparison() { p.prose { (with_code(&comparison)) } }
                 @if let Some(chart) = sampling::chart(curve) { div.figures.large { (chart.render()) } }
+                @for paragraph in curve.caveats() { p.prose { (with_code(&paragraph)) } }
                 @for paragraph in curve.details() { p.prose { (with_code(&paragraph)) } }
                 (render_table(&curve.table()))
                 @for note in curve.notes() { p.description { (with_code(&note)) } }
