@@ -110,8 +110,9 @@ fn find_run(run: &str, store: &Path) -> Result<PathBuf> {
 
     // An unreadable store has no matching runs.
     let names = archive::names(store).unwrap_or_default();
-    let matches: Vec<&String> = names
+    let matches: Vec<&str> = names
         .iter()
+        .map(String::as_str)
         .filter(|name| name.starts_with(run) || without_workload(name).starts_with(run))
         .collect();
     match matches.as_slice() {
@@ -124,7 +125,7 @@ fn find_run(run: &str, store: &Path) -> Result<PathBuf> {
             several.len(),
             store.display(),
             terminal::display_name(run),
-            format_names(several)
+            safe(&list(several, MAX_LISTED))
         ),
     }
 }
@@ -171,18 +172,6 @@ pub(crate) fn open_run(directory: &Path) -> Result<Archive> {
     let program = std::env::args_os().next().unwrap_or_default();
     swelkie::internal::update_moved_run(&mut run, &program);
     Ok(run)
-}
-
-fn format_names(names: &[&String]) -> String {
-    let listed: Vec<String> = names
-        .iter()
-        .take(MAX_LISTED)
-        .map(|name| terminal::display_name(name))
-        .collect();
-    match names.len().saturating_sub(MAX_LISTED) {
-        0 => listed.join(", "),
-        more => format!("{} and {more} more", listed.join(", ")),
-    }
 }
 
 /// Returns `harness` with the environment of a stored run that is about to be executed. Says what the
