@@ -167,23 +167,17 @@ impl Schedule {
         steps
     }
 
-    /// Groups the indices of the faults that are repeats of each other. A fault that does not
-    /// repeat is a group by itself.
-    ///
-    /// A saved schedule lists each repeat separately, so in a schedule file, names such as `crash.1`
-    /// and `crash.2` mark repeats. A user may also number unrelated faults in this way, so repeats
-    /// must have the same effect, and wait for the same things.
+    /// Groups the indices of the faults that are [repeats](Fault::is_repeat_of) of each other. A
+    /// fault that does not repeat is a group by itself.
     #[must_use]
     pub fn repeats(&self) -> Vec<Vec<usize>> {
         let mut groups: Vec<Vec<usize>> = Vec::new();
         let mut by_name: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
         for (index, fault) in self.faults.iter().enumerate() {
             let namesakes = by_name.entry(fault.base_name()).or_default();
-            let found = namesakes.iter().find(|&&group| {
-                let first = &self.faults[groups[group][0]];
-                first.action.effect() == fault.action.effect()
-                    && first.reactive.conditions() == fault.reactive.conditions()
-            });
+            let found = namesakes
+                .iter()
+                .find(|&&group| fault.is_repeat_of(&self.faults[groups[group][0]]));
             if let Some(&group) = found {
                 groups[group].push(index);
             } else {
@@ -295,6 +289,18 @@ impl Fault {
             Some((base, number)) if number.parse::<u32>().is_ok() => base,
             _ => &self.name,
         }
+    }
+
+    /// Returns `true` if both faults could come from one table with `every`.
+    ///
+    /// A saved schedule lists each repeat separately, so in a schedule file, names such as `crash.1`
+    /// and `crash.2` mark repeats. A user may also number unrelated faults in this way, so repeats
+    /// must have the same effect, and wait for the same things.
+    #[must_use]
+    pub fn is_repeat_of(&self, other: &Fault) -> bool {
+        self.base_name() == other.base_name()
+            && self.action.effect() == other.action.effect()
+            && self.reactive.conditions() == other.reactive.conditions()
     }
 
     /// Returns `true` if the fault has a `count` that ends it. A `hold` with its own `for` or `until`

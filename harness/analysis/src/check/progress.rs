@@ -167,9 +167,11 @@ impl<'a> Stall<'a> {
         } else {
             lines.extend(self.describe_faults_since_success());
             lines.push(self.describe_errors());
+            // Name the value to exceed. A simulation waits for longer than --recovery, so a smaller
+            // increase may change nothing.
             let wait = short_duration(end - since);
             lines.push(format!(
-                "help: the run waited for {wait}; raise --recovery to wait longer"
+                "help: the run waited for {wait}; to wait longer, set --recovery to more than that"
             ));
         }
 

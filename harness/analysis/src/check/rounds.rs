@@ -26,9 +26,7 @@ pub(super) fn omission(run: &FinishedRun) -> Option<Anomaly> {
         MajorityObstacle::TooFewMembers => {
             "it takes three members of one kind, or two --frontends, to spare one".to_owned()
         }
-        MajorityObstacle::NoRecovery => "not all members worked again after it\n\
-                                         help: raise --recovery to wait longer"
-            .to_owned(),
+        MajorityObstacle::NoRecovery => "not all members worked again after it".to_owned(),
         MajorityObstacle::Crash => "a node had crashed".to_owned(),
     };
 

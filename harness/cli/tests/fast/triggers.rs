@@ -340,6 +340,60 @@ fn one_start_that_finds_its_targets_is_enough() {
 }
 
 #[test]
+fn repeat_is_skipped_while_an_earlier_one_waits() {
+    let operations = "operation = [
+        { at = '2500ms', node = 'n0', f = 'broadcast', value = '1' },
+        { at = '3500ms', node = 'n0', f = 'broadcast', value = '2' },
+    ]";
+    for keys in [
+        "kind = 'pause', targets = 'sender', for = '10ms', on = { sent = { type = 'broadcast_ok' } }",
+        "kind = 'loss', from = 'n0', to = 'n1', match = { type = 'gossip' }, count = 1",
+    ] {
+        let schedule = format!("{operations}\nfault = [{{ name = 'a', every = '1s', {keys} }}]");
+        let run = simulate("broadcast", "flood-retry", &schedule);
+        let report = run.report();
+        assert_validity(&report, Validity::Valid);
+        let affected = ["a.1", "a.2", "a.3", "a.4"].map(|name| fault(&report, name).affected);
+        assert_eq!(affected, [1, 0, 0, 1], "{keys}");
+        assert_eq!(
+            fault(&report, "a.2").notes[0].to_string(),
+            "skipped, because an earlier repeat was still waiting"
+        );
+
+        let copy = simulate("broadcast", "flood-retry", &text(&run.bytes("faults.toml")));
+        copy.report();
+        for file in ["faults.toml", "history.jsonl"] {
+            assert!(run.bytes(file) == copy.bytes(file), "{keys}: {file}");
+        }
+    }
+}
+
+#[test]
+fn repeats_that_wait_for_different_things_are_not_skipped() {
+    let pause = "kind = 'pause', targets = 'n0', for = '1ms'";
+    for [first, second] in [
+        ["n1", "n2"].map(|node| format!("kind = 'loss', count = 1, from = 'n0', to = '{node}'")),
+        [0, 1].map(|skip| format!("{pause}, on = {{ sent = {{}}, skip = {skip} }}")),
+    ] {
+        let schedule =
+            format!("fault = [{{ name = 'a.1', {first} }}, {{ name = 'a.2', {second} }}]");
+        let report = simulate("broadcast", "flood-retry", &schedule).report();
+        assert!(fault(&report, "a.2").start.is_some(), "{schedule}");
+    }
+}
+
+#[test]
+fn successor_of_a_fault_that_never_started_says_so() {
+    let schedule = "fault = [
+        { name = 'a', kind = 'restart', targets = 'n0', on = { log = 'never' }, optional = true },
+        { name = 'b', kind = 'restart', targets = 'n1', after = 'a' },
+    ]";
+    let report = report_and_reproduce("flood-retry", schedule, 1);
+    let reason = report.anomalies[0].text.lines().next();
+    assert_eq!(reason, Some("b: it comes after `a`, which never started"));
+}
+
+#[test]
 fn random_fault_fills_a_very_short_window() {
     let schedule = "random = { kinds = 'partition', at = '1s', until = '1001ms' }";
     let report = report_and_reproduce("flood-retry", schedule, 1);

@@ -22,11 +22,19 @@ use crate::lifecycle::Fleet;
 use crate::messaging::{Directory, Payload};
 use crate::sockets::Segment;
 
+/// The reason why a repeat of a fault did not start. If it had, it would have acted on the same
+/// event or message as the earlier repeat.
+const SKIPPED: &str = "skipped, because an earlier repeat was still waiting";
+
 impl Nemesis {
     /// Executes the step whose time is [`Nemesis::next_deadline`].
     pub(crate) fn step(&mut self, now: Time, target: &mut Target, cx: &mut Context) {
         let (due, step) = self.steps.pop_first().expect("a step should be due");
         match step {
+            Step::Arm(fault) if self.is_event_awaited(fault) => {
+                // A planned fault's index is also that of its first activation.
+                self.note_unbound(fault, SKIPPED.to_owned());
+            }
             Step::Arm(fault) => {
                 if self.arm(now, due, fault) {
                     let activation = self.activate(fault, None);
@@ -91,6 +99,33 @@ impl Nemesis {
         false
     }
 
+    /// Returns `true` if two different faults are repeats of each other, with the same trigger.
+    fn are_alike(&self, first: usize, second: usize) -> bool {
+        let faults = &self.schedule.faults;
+        first != second
+            && faults[first].is_repeat_of(&faults[second])
+            && faults[first].reactive.on == faults[second].reactive.on
+    }
+
+    /// Returns `true` if an earlier repeat of `fault` is waiting for the event that would start it.
+    fn is_event_awaited(&self, fault: usize) -> bool {
+        let mut watches = self.watches.iter();
+        watches.any(|watch| watch.ends.is_none() && self.are_alike(watch.fault, fault))
+    }
+
+    /// Returns `true` if an earlier repeat is waiting for its first message on the same links as
+    /// the activation with this `index`.
+    fn is_message_awaited(&self, index: usize, network: &Network) -> bool {
+        let Activation { action, record, .. } = &self.activations[index];
+        let waiting = network.filter().waiting();
+        waiting
+            .filter_map(|id| self.activation_of(id))
+            .any(|other| {
+                let other = &self.activations[other];
+                other.action == *action && self.are_alike(other.record.index, record.index)
+            })
+    }
+
     /// Starts the activation with this `index`, unless it finds no targets. `due` is the scheduled
     /// time of the start, which precedes `now` if a live run is late.
     fn start(&mut self, now: Time, due: Time, index: usize, target: &mut Target, cx: &mut Context) {
@@ -99,6 +134,9 @@ impl Nemesis {
         }
         if let Err(reason) = self.bind(now, index, target.fleet) {
             return self.note_unbound(index, reason);
+        }
+        if self.is_message_awaited(index, target.network) {
+            return self.note_unbound(index, SKIPPED.to_owned());
         }
 
         let record = &mut self.activations[index].record;
@@ -133,7 +171,7 @@ impl Nemesis {
         }
     }
 
-    /// Records the `reason` why the activation with this `index` has no targets.
+    /// Records the `reason` why the activation with this `index` does not start.
     pub(super) fn note_unbound(&mut self, index: usize, reason: String) {
         // Every activation records its own reason, but the fault as a whole is explained by the
         // first.

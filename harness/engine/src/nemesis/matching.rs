@@ -115,7 +115,7 @@ impl MessageTypes {
 /// The network's [`Filter`]. A fault without a selection applies to all messages on its links.
 #[derive(Default)]
 pub(crate) struct Selections {
-    by_fault: FxHashMap<FaultId, Selection>,
+    by_fault: BTreeMap<FaultId, Selection>,
     /// The faults that have reached their `count` and that the nemesis has not seen yet.
     exhausted: Vec<FaultId>,
 }
@@ -153,6 +153,14 @@ impl Selections {
             return false;
         };
         filter.is_some_and(|filter| matched > filter.skip)
+    }
+
+    /// Iterates over the faults whose filter has yet to select a message.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = FaultId> {
+        self.by_fault.iter().filter_map(|(&fault, selection)| {
+            let filter = selection.filter.as_ref()?;
+            (selection.matched <= filter.skip).then_some(fault)
+        })
     }
 
     /// Takes a fault that has reached its `count`.

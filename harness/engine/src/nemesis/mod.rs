@@ -134,7 +134,7 @@ struct FaultState {
     /// `true` if `match` has selected a message.
     filter_fired: bool,
     until_fired: bool,
-    /// The reason why an activation found no targets, or no request that a node supports.
+    /// The reason why an activation did not start, for example because it found no targets.
     binding_error: Option<String>,
 }
 

@@ -27,7 +27,7 @@ impl Nemesis {
             .collect();
 
         for (index, reason) in reasons.iter().enumerate().take(self.planned_fault_count) {
-            // If the fault found no targets or no files, that was noted when it happened.
+            // If the fault was skipped, or found no targets or no files, that is already noted.
             if let Some(reason) = reason.clone()
                 && self.states[index].binding_error.is_none()
                 && self.explain_harmless(index).is_none()
@@ -80,6 +80,11 @@ impl Nemesis {
         notes.find(|note| matches!(note, FaultNote::Undamaged { .. }))
     }
 
+    fn has_started(&self, name: &str) -> bool {
+        let mut faults = self.schedule.faults.iter().zip(&self.states);
+        faults.any(|(fault, state)| fault.name == name && state.hits > 0)
+    }
+
     /// Returns the first condition that one repeat of a fault never met, if there is one. A fault
     /// that depends only on the clock is excused if the run ended before its time limit.
     fn explain_unfired(&self, index: usize) -> Option<String> {
@@ -95,7 +100,10 @@ impl Nemesis {
         }
         if !state.is_armed {
             return match &reactive.after {
-                Some(after) => Some(format!("`{after}` did not end in time for it to start")),
+                Some(after) if self.has_started(after) => {
+                    Some(format!("`{after}` did not end in time for it to start"))
+                }
+                Some(after) => Some(format!("it comes after `{after}`, which never started")),
                 None if fault.at >= self.cluster.time_limit => Some(format!(
                     "it would start at {}, but the time limit is {}",
                     exact_duration(fault.at),
