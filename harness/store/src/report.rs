@@ -133,6 +133,10 @@ pub struct Report {
     /// The planned faults and their effects.
     #[doc(hidden)]
     pub faults: Vec<FaultRecord>,
+    /// The names of the required faults that never fired. They are not stored.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub unfired_faults: Vec<String>,
     /// The kinds of fault that were tried, but tested nothing, each with the reason. A hunt (a
     /// search for failures over many runs) combines these across its runs. They are not stored.
     #[serde(skip)]
@@ -556,6 +560,7 @@ impl Report {
             still_sending: false,
             last_gossip: LastGossip::default(),
             served_requests: BTreeMap::new(),
+            unfired_faults: Vec::new(),
             faults: Vec::new(),
             ineffective_kinds: BTreeMap::new(),
             milestones: Milestones::default(),

@@ -10,6 +10,7 @@ mod minimized;
 mod profile;
 mod random_options;
 mod regressions;
+mod repairs;
 mod shrink;
 mod strategies;
 mod swarm;

@@ -180,6 +180,35 @@ fn unfired_faults_are_a_warning_but_make_a_regression_test_incomplete() {
 }
 
 #[test]
+fn each_required_fault_must_fire_in_some_run() {
+    // With `to = 'one'`, the fault sees the client's request only if it has chosen n0.
+    for (keys, status, passes_every_run) in [
+        ("match = { type = 'renamed' }", 2, false),
+        ("match = { type = 'renamed' }, optional = true", 0, true),
+        ("from = 'clients', to = 'one'", 0, false),
+    ] {
+        let project = Project::new();
+        let test = format!(
+            "{FLOOD_TEST}time-limit = 1\nseeds = [1, 2, 3, 4]\n\
+             faults.operation = [{{ at = '10ms', node = 'n0', f = 'broadcast', value = '1' }}]\n\
+             faults.fault = [\n\
+               {{ name = 'late', kind = 'slow', delay = '1ms', count = 1, {keys} }},\n\
+               {{ kind = 'pause', targets = 'n0', at = '500ms', for = '1ms' }},\n\
+             ]\n"
+        );
+        project.write("ci.toml", &test);
+        let strict = project.run("suite ci.toml --no-store");
+        assert_eq!(strict.status == 0, passes_every_run, "{strict}");
+
+        project.write("ci.toml", &format!("{test}expect = 'valid-or-vacuous'"));
+        let suite = project.run("suite ci.toml --no-store");
+        assert_eq!(suite.status, status, "{suite}");
+        let names_fault = suite.stdout.contains("`late` did not fire in any run");
+        assert_eq!(names_fault, status == 2, "{suite}");
+    }
+}
+
+#[test]
 fn only_vacuous_runs_may_lack_a_verdict() {
     let project = Project::new();
     let vacuous = format!("{FLOOD_TEST}seed = 1\ntime-limit = 0\n");
@@ -336,6 +365,32 @@ fn smaller_cluster_starts_at_n0_unless_the_user_has_named_the_nodes() {
         assert!(test.contains(expected), "{test}");
         assert!(!test.contains("match"), "{test}");
     }
+}
+
+#[test]
+fn limits_are_left_out_if_the_failure_does_not_need_them() {
+    let flags = "--node-count 2 --assert net.servers.msgs-per-op<100 --availability 0.1";
+    let test = regression_test_of(flags, "fault = [{ kind = 'partition', targets = 'n0' }]");
+    assert!(!test.contains("assert"), "{test}");
+    assert!(!test.contains("availability"), "{test}");
+}
+
+#[test]
+fn shrunk_fault_does_not_wait_for_an_event_that_cannot_happen() {
+    let project = Project::new();
+    project.write(
+        "faults.toml",
+        "fault = [{ kind = 'kill', targets = 'n1', at = '500ms', until = { sent = {}, from = 'n0' } }]",
+    );
+    let shrink = project.run(
+        "test -w broadcast --builtin broken-forgets-on-kill --sim --node-count 2 --time-limit 1 \
+         --rate 20 --recovery 1 --seed 1 --no-report --faults faults.toml",
+    );
+    assert_eq!(shrink.status, 1, "{shrink}");
+    let shrink = project.run("shrink");
+    let command = shrink.fact("reproduce");
+    let repaired = project.run_printed(&command.replace("broken-forgets-on-kill", "flood-retry"));
+    assert_eq!(repaired.status, 0, "{repaired}");
 }
 
 #[test]

@@ -59,6 +59,7 @@ pub(crate) fn valid() -> Report {
         values: swelkie_checkers::set::Whereabouts::default(),
         last_gossip: swelkie_store::report::LastGossip::default(),
         served_requests: std::collections::BTreeMap::new(),
+        unfired_faults: Vec::new(),
         spec: RunSpec {
             nodes: Some((0..5).map(|node| format!("n{node}")).collect()),
             ..RunSpec::builder("broadcast")

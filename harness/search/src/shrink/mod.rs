@@ -10,6 +10,7 @@
 //! | `shrinker` | the order of the steps, and delta debugging |
 //! | `reduce`, `times` | candidates with simpler faults, options and times |
 //! | `recording`, `messages` | candidates that list operations and affected messages |
+//! | `regression` | candidates that make the result a better test for a repaired program |
 //! | `trials` | runs candidates |
 //!
 //! If the result is still large, simulated candidates are also tried with other seeds. A live
@@ -18,6 +19,7 @@
 mod messages;
 mod recording;
 mod reduce;
+mod regression;
 mod setup;
 mod shrinker;
 mod times;

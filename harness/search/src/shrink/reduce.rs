@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_engine::{FaultRecord, Rate};
-use swelkie_faults::{Action, Fault, Pattern, ProcessFault, Reference};
+use swelkie_faults::{Action, Fault, ProcessFault, Reference};
 use swelkie_network::Latency;
 use swelkie_spec::{Concurrency, Key};
 
 use super::messages::{Sources, is_drawn};
-use super::setup::{FailingRun, Setup};
-use super::times::round_down;
+use super::setup::{FailingRun, LIMITS, Setup};
+use super::times::{round_down, round_up};
 use crate::trial::two_digits;
 
 /// The options that only make a run more varied, so that their defaults are simpler.
@@ -22,9 +22,17 @@ const VARIATIONS: [Key; 2] = [Key::Explore, Key::DiskLatency];
 /// operations.
 const GENERATOR_OPTIONS: [Key; 3] = [Key::KeyCount, Key::MaxWritesPerKey, Key::MaxTxnLength];
 
-/// The time limit of a regression test whose faults wait for single messages. It allows for a
-/// repaired program that gossips only every few seconds.
-const MESSAGE_WAIT: Duration = Duration::from_secs(10);
+/// Tries to do without the user's limits on metrics and on availability. They were chosen for the
+/// original load, and a correct node may miss them in a smaller run.
+pub(super) fn remove_limits(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+    let mut candidates = Vec::new();
+    for key in LIMITS.into_iter().filter(|&key| setup.spec.is_set(key)) {
+        let mut candidate = setup.clone();
+        candidate.spec.unset(key);
+        candidates.push(candidate);
+    }
+    candidates
+}
 
 /// Rewrites each `corrupt` fault to name the exact damage that it did. Otherwise, each candidate
 /// would choose its damage at random again, from files that the other steps of shrinking have
@@ -167,7 +175,7 @@ pub(super) fn simplify_triggers(failing: &FailingRun) -> Vec<Setup> {
     for (index, fault) in failing.setup.scheduled_faults().iter().enumerate() {
         for simplification in Simplification::ALL {
             let mut simpler = fault.clone();
-            simplification.apply(&mut simpler, failing.start_of(fault));
+            simplification.apply(&mut simpler, failing);
             if simpler != *fault {
                 let mut candidate = failing.setup.clone();
                 candidate.scheduled_faults_mut()[index] = simpler;
@@ -183,6 +191,9 @@ pub(super) fn simplify_triggers(failing: &FailingRun) -> Vec<Setup> {
 enum Simplification {
     /// Starts the fault at the time at which its trigger fired.
     StartByClock,
+    /// Ends the fault after the time for which it lasted. The event of its `until` may no longer
+    /// happen in a smaller run, or in a repaired program.
+    EndByClock,
     /// Arms the trigger just before it fired, instead of counting earlier events.
     SkipNoEvent,
     FireOnce,
@@ -192,8 +203,9 @@ enum Simplification {
 }
 
 impl Simplification {
-    const ALL: [Simplification; 6] = [
+    const ALL: [Simplification; 7] = [
         Simplification::StartByClock,
+        Simplification::EndByClock,
         Simplification::SkipNoEvent,
         Simplification::FireOnce,
         Simplification::SkipNoMessage,
@@ -201,19 +213,26 @@ impl Simplification {
         Simplification::AffectSecondHalf,
     ];
 
-    /// Simplifies `fault`, unless it lacks the part in question. `start` is its actual start.
-    fn apply(self, fault: &mut Fault, start: Option<Duration>) {
+    /// Simplifies a `fault` of the `failing` run, unless it lacks the part in question.
+    fn apply(self, fault: &mut Fault, failing: &FailingRun) {
+        let unit = Duration::from_millis(1);
+        let start = failing.start_of(fault).map(|start| round_down(start, unit));
+        let duration = failing.duration_of(fault);
+
         let reactive = &mut fault.reactive;
         let targets_event = reactive
             .references()
             .any(|name| matches!(name, Reference::Sender | Reference::Receiver));
-        let start = start.map(|start| round_down(start, Duration::from_millis(1)));
 
         match (self, &mut reactive.on, &mut reactive.filter, start) {
             (Self::StartByClock, Some(_), _, Some(start)) if !targets_event => {
                 reactive.on = None;
                 reactive.after = None;
                 fault.at = start;
+            }
+            (Self::EndByClock, ..) if reactive.until.is_some() => {
+                reactive.until = None;
+                fault.duration = duration.map(|duration| round_up(duration, unit).max(unit));
             }
             (Self::SkipNoEvent, Some(on), _, Some(start)) if on.skip > 0 => {
                 on.skip = 0;
@@ -233,46 +252,6 @@ impl Simplification {
             _ => {}
         }
     }
-}
-
-/// Tries, for one fault at a time, to leave out its `match`.
-pub(super) fn match_any_message(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    // If the user has set limits, widen only the faults that have a `count`. The others would
-    // affect more messages than before, so that even a correct node could miss a limit.
-    let has_limits = setup.has_limits();
-
-    let mut candidates = Vec::new();
-    for (index, mut fault) in setup.scheduled_faults().iter().cloned().enumerate() {
-        if let Some(filter) = &mut fault.reactive.filter
-            && filter.pattern != Pattern::default()
-            && (filter.count.is_some() || !has_limits)
-        {
-            filter.pattern = Pattern::default();
-            let mut candidate = setup.clone();
-            candidate.scheduled_faults_mut()[index] = fault;
-            candidates.push(candidate);
-        }
-    }
-    candidates
-}
-
-/// Tries a longer time limit if every fault waits for a number of messages. Shrinking ends a run
-/// right after the broken program has sent them, and a repaired one may send them later.
-pub(super) fn wait_for_messages(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    let faults = setup.scheduled_faults();
-    let mut filters = faults.iter().map(|fault| fault.reactive.filter.as_ref());
-    let are_counted = filters.all(|filter| filter.is_some_and(|filter| filter.count.is_some()));
-
-    // The added time must be virtual, add no operations, and not count against a limit.
-    let is_harmless = setup.spec.sim() && !setup.operations().is_empty() && !setup.has_limits();
-    let is_short = setup.spec.time_limit() < MESSAGE_WAIT;
-    if faults.is_empty() || !(are_counted && is_harmless && is_short) {
-        return Vec::new();
-    }
-
-    let mut longer = setup.clone();
-    longer.spec.time_limit = Some(MESSAGE_WAIT);
-    vec![longer]
 }
 
 /// Tries lower rates that still invoke an operation, unless the operations are listed.

@@ -17,6 +17,9 @@ use crate::OptionalFault;
 use crate::runner::Runner;
 use crate::trial::Evidence;
 
+/// The options with which the user sets limits on metrics and on availability.
+pub(super) const LIMITS: [Key; 2] = [Key::Assert, Key::Availability];
+
 /// A specification whose faults and latency are resolved.
 #[derive(Clone)]
 pub(crate) struct Setup {
@@ -124,9 +127,9 @@ impl Setup {
         nonzero_mean(network.latency).is_some() || nonzero_mean(network.client_latency).is_some()
     }
 
-    /// Returns `true` if the user has set limits on metrics or on availability.
+    /// Returns `true` if the user has set any of the [`LIMITS`].
     pub(super) fn has_limits(&self) -> bool {
-        self.spec.is_set(Key::Assert) || self.spec.is_set(Key::Availability)
+        LIMITS.into_iter().any(|key| self.spec.is_set(key))
     }
 
     /// Returns `true` if the setup has any faults or latency, or lists or ends its operations.
@@ -264,6 +267,13 @@ impl FailingRun {
             .filter_map(|record| record.start)
             .min()?;
         Some(start - self.report.milestones.zero?)
+    }
+
+    /// Returns the longest time for which `fault` was active, or `None` if it never ended.
+    pub(super) fn duration_of(&self, fault: &Fault) -> Option<Duration> {
+        self.records(fault)
+            .filter_map(|record| Some(record.end? - record.start?))
+            .max()
     }
 
     /// Returns the time after the start of operations at which the named fault last ended.

@@ -8,7 +8,7 @@ use swelkie_checkers::AnomalyKind;
 use super::messages::{self, Sources};
 use super::setup::{FailingRun, Setup};
 use super::trials::{ATTEMPTS, Confirmation, Goal, Trials};
-use super::{reduce, times};
+use super::{reduce, regression, times};
 
 /// The size up to which a run is not worth a [thorough](Effort::THOROUGH) search.
 const SMALL_FAULTS: usize = 3;
@@ -50,7 +50,8 @@ enum Step {
 
 /// The steps in their order. The first ones are cheap, or make later trials faster or likelier to
 /// fail. The last ones only make the result easier to read.
-const STEPS: [Step; 22] = [
+const STEPS: [Step; 23] = [
+    Step::Reduce(reduce::remove_limits),
     Step::Reduce(reduce::pin_damage),
     Step::Reduce(reduce::remove_unrelated_faults),
     Step::Shorten(times::truncate),
@@ -137,20 +138,23 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
     smallest
 }
 
-/// Returns the setup of the regression test: that of the `minimized` run, with those changes that
-/// keep it failing and help its faults to fire in a repaired program. Such a program may give its
-/// messages other names, or send them later.
+/// Returns the setup of the regression test: that of the `minimized` run, with those
+/// [changes](regression) that keep it failing.
 pub(super) fn generalize(trials: &Trials, minimized: &FailingRun) -> Setup {
     let mut general = minimized.clone();
     let effort = Effort::QUICK;
     let shrinker = Shrinker { trials, effort };
-    let is_wider = shrinker.reduce(&mut general, reduce::match_any_message);
-    let is_longer = shrinker.reduce(&mut general, reduce::wait_for_messages);
+    let is_wider = shrinker.reduce(&mut general, regression::match_any_message);
+    let is_longer = shrinker.reduce(&mut general, regression::wait_for_messages);
 
-    if (is_wider || is_longer) && matches!(trials.confirm(&general), Confirmation::Confirmed(_)) {
-        return general.setup;
+    let is_confirmed = |run| matches!(trials.confirm(run), Confirmation::Confirmed(_));
+    let candidates = Vec::from_iter(regression::add_closing_requests(&general));
+    let closed = trials.first_failing(&candidates, Goal::Fail, 1);
+    match &closed {
+        Some((_, closed)) if is_confirmed(closed) => closed.setup.clone(),
+        _ if (is_wider || is_longer) && is_confirmed(&general) => general.setup.clone(),
+        _ => minimized.setup.clone(),
     }
-    minimized.setup.clone()
 }
 
 /// Returns `true` if the `cause` is a missed limit on a statistic of the whole run, such as

@@ -154,6 +154,6 @@ pub(super) fn round_down(time: Duration, unit: Duration) -> Duration {
     time - Duration::from_nanos(excess as u64)
 }
 
-fn round_up(time: Duration, unit: Duration) -> Duration {
+pub(super) fn round_up(time: Duration, unit: Duration) -> Duration {
     round_down(time + unit - Duration::from_nanos(1), unit)
 }

@@ -270,6 +270,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.ineffective_kinds = check::ineffective_kinds(&outcome, &resolved.requirements);
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
+    report.unfired_faults = Vec::from_iter(outcome.unfired.into_iter().map(|fault| fault.name));
     report.run.events = execution.events;
     report.run.journal_bytes = Some(outcome.journal_bytes);
     report.run.was_shortened = outcome.was_shortened;

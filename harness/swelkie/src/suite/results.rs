@@ -42,6 +42,8 @@ pub(super) enum Gap<'a> {
     Request(&'a str),
     /// None of the faults fired.
     Faults,
+    /// The required fault with this name never fired.
+    Fault(&'a str),
 }
 
 impl Gap<'_> {
@@ -51,7 +53,7 @@ impl Gap<'_> {
                 "check your node with `swelkie test`. If it works, this test no longer applies: \
                  delete it, and run `swelkie hunt` again."
             }
-            Gap::Faults => {
+            Gap::Faults | Gap::Fault(_) => {
                 "if your nodes no longer do what the faults wait for, update the faults in the \
                  test's file. Or delete the test, and run `swelkie hunt` again."
             }
@@ -64,6 +66,7 @@ impl fmt::Display for Gap<'_> {
         match self {
             Gap::Request(name) => write!(f, "no `{}` request succeeded in any run", safe(name)),
             Gap::Faults => f.write_str("none of the test's faults fired in any run"),
+            Gap::Fault(name) => write!(f, "the fault `{}` did not fire in any run", safe(name)),
         }
     }
 }
@@ -139,7 +142,8 @@ impl<'a> TestResults<'a> {
     /// Returns the reason why the test is incomplete although all its runs have passed, if any.
     ///
     /// A regression test allows a single run to exercise too little for a verdict. Taken together,
-    /// its runs must still have served each kind of request, and have had one of its faults.
+    /// its runs must still have served each kind of request. They must also have had each required
+    /// fault, and at least one fault if all are optional.
     pub(super) fn gap(&self) -> Option<Gap<'a>> {
         if !self.test.expect.allows_vacuous || !self.runs.iter().all(RunResult::passed) {
             return None;
@@ -154,7 +158,17 @@ impl<'a> TestResults<'a> {
                 return Some(Gap::Request(name));
             }
         }
-        no_fault_fired(self.runs).then_some(Gap::Faults)
+        if no_fault_fired(self.runs) {
+            return Some(Gap::Faults);
+        }
+
+        let mut unfired = self.summaries().next()?.unfired_faults.iter();
+        unfired
+            .find(|name| {
+                self.summaries()
+                    .all(|run| run.unfired_faults.contains(name))
+            })
+            .map(|name| Gap::Fault(name))
     }
 
     /// Returns the first run that failed.

@@ -163,6 +163,8 @@ pub struct RunSummary {
     pub served_requests: BTreeMap<String, bool>,
     /// The extent to which the run injected its faults.
     pub faults: FaultActivity,
+    /// The names of the required faults that never fired.
+    pub unfired_faults: Vec<String>,
     /// The wall time in seconds.
     pub wall_s: f64,
     /// The run's directory, or `None` if the run was not stored.
@@ -305,6 +307,7 @@ impl RunSummary {
             operations,
             served_requests,
             faults: FaultActivity::of(&report),
+            unfired_faults: report.unfired_faults.clone(),
             wall_s: report.run.wall_s,
             directory: report.run.directory.clone(),
             report: (keep_report || mismatch.is_some()).then_some(report),

@@ -640,7 +640,8 @@ fn shrinking_waits_out_a_long_recovery_only_at_its_start_and_end() {
     let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
     assert!(shrunk.is_complete && shrunk.minimized.report.faults.is_empty());
     assert_eq!(shrunk.spec.recovery, Some(recovery));
-    assert_eq!(LONG_RUNS.load(Ordering::Relaxed), 2);
+    // These runs are the original, the minimized run and the regression test.
+    assert_eq!(LONG_RUNS.load(Ordering::Relaxed), 3);
 }
 
 /// An observer that makes a `Blank<true>` slow, and interrupts, once a hunt has a smaller run.
