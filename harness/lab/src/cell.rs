@@ -2,13 +2,15 @@
 //! *trials*. Each trial simulates one cluster, in which clients broadcast values, called *rumors*.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rand::seq::SliceRandom as _;
 use swelkie_faults::{
-    self as faults, Action, Fault, Participants, ProcessFault, ScheduleSpec, Scope,
+    self as faults, Action, Fault, Participants, ProcessFault, RandomOptions, ScheduleSpec, Scope,
 };
 use swelkie_network::{Latency, node_names};
 use swelkie_nodes::Panic;
@@ -135,6 +137,29 @@ pub struct ScheduleFile {
     pub spec: Arc<ScheduleSpec>,
 }
 
+impl ScheduleFile {
+    /// Returns the first `interval` of the random faults, if they end with the last broadcast. The
+    /// broadcasts must span that much time to meet a fair sample of the faults.
+    #[must_use]
+    pub fn first_random_period(&self) -> Option<Range<Duration>> {
+        let random = self.spec.document().random.as_ref()?;
+        let at = random.at.unwrap_or_default().0;
+        let interval = random.interval.as_ref();
+        let interval = interval.map_or(faults::DEFAULT_INTERVAL, |time| time.get_ref().0);
+        random.until.is_none().then_some(at..at + interval)
+    }
+
+    /// Iterates over the first periods of the faults that recur until the last broadcast.
+    fn first_periods(&self) -> impl Iterator<Item = Range<Duration>> {
+        let repeated = self.spec.document().fault.iter().filter_map(|table| {
+            let at = table.at.as_ref().map(|at| at.get_ref().0);
+            let at = at.unwrap_or_default();
+            Some(at..at + table.every.as_ref()?.get_ref().0)
+        });
+        repeated.chain(self.first_random_period())
+    }
+}
+
 /// The neighbor graph of a cell.
 #[derive(Clone, Debug)]
 pub enum CellTopology {
@@ -221,17 +246,6 @@ fn immunity_fault(nodes: Vec<usize>) -> Fault {
         summary: String::new(),
         scope: Scope::new(faults::FaultKind::Kill),
     }
-}
-
-/// Returns `false` for a fault of a clock or a disk, which the lab's nodes do not have.
-fn is_modeled(fault: &Fault) -> bool {
-    !matches!(
-        fault.action,
-        Action::Process {
-            fault: ProcessFault::Clock { .. } | ProcessFault::DiskError(_),
-            ..
-        }
-    )
 }
 
 fn format_millis(duration: Duration) -> String {
@@ -472,6 +486,36 @@ impl Cell {
         }
     }
 
+    /// Returns the equivalent of a test's time limit, at which random and repeating faults end. It
+    /// is the time of the last broadcast, unless the schedule in `file` has a later `until`.
+    fn fault_time_limit(&self, file: &ScheduleFile) -> Result<Duration, CellError> {
+        let random = file.spec.document().random.as_ref();
+        if random.is_none() && file.first_periods().next().is_none() {
+            return Ok(self.horizon);
+        }
+
+        let span = self.every * (self.broadcasts - 1);
+        // Only the broadcasts from the start of a period on count toward its length.
+        let needed = file
+            .first_periods()
+            .map(|period| period.start.saturating_sub(self.start) + (period.end - period.start))
+            .max();
+        if let Some(needed) = needed
+            && span < needed
+        {
+            let file = file.name.clone();
+            return Err(CellError::TooFewBroadcasts { file, needed, span });
+        }
+
+        let until = random.and_then(|random| random.until.as_ref());
+        let until = until.map_or(Duration::ZERO, |time| time.get_ref().0);
+        let limit = until.max(self.start + span);
+        if limit >= self.horizon {
+            return Err(CellError::NoTimeToCatchUp(limit));
+        }
+        Ok(limit)
+    }
+
     /// Makes the random choices of the fault schedule, if the cell has one.
     pub(crate) fn draw_faults(&self, seed: Seed) -> Result<Option<faults::Plan>, CellError> {
         let Some(file) = &self.faults else {
@@ -481,11 +525,23 @@ impl Cell {
         let participants = Participants {
             nodes: node_ids(self.nodes),
             services: Vec::new(),
-            time_limit: self.horizon,
+            time_limit: self.fault_time_limit(file)?,
         };
-        let mut plan = faults::resolve(&file.spec, &participants, seed.child("faults"))?;
-        // The plan has a warning for each fault that would start too late.
-        plan.schedule.faults.retain(|fault| fault.at < self.horizon);
+        let options = RandomOptions {
+            operation_gap: self.every,
+            ..RandomOptions::default()
+        };
+        let roles = BTreeMap::new();
+        let seed = seed.child("faults");
+        let mut plan = faults::resolve_with(&file.spec, &options, &participants, &roles, seed)?;
+
+        // End the random faults that are active at the time limit, as a test's final heal does.
+        for fault in &mut plan.schedule.faults {
+            if fault.origin == faults::Origin::Random && !fault.scope.action.is_instantaneous() {
+                let remaining = participants.time_limit.saturating_sub(fault.at);
+                fault.duration.get_or_insert(remaining);
+            }
+        }
 
         if !plan.schedule.operations.is_empty() {
             return Err(CellError::ListedOperations(file.name.clone()));
@@ -499,7 +555,7 @@ impl Cell {
                 fault: fault.name.clone(),
             });
         }
-        if let Some(fault) = scheduled.iter().find(|fault| !is_modeled(fault)) {
+        if let Some(fault) = scheduled.iter().find(|fault| fault.requires_simulation()) {
             return Err(CellError::UnmodeledFault {
                 file: file.name.clone(),
                 fault: fault.name.clone(),
@@ -604,10 +660,10 @@ pub enum CellError {
         /// The name of the fault.
         fault: String,
     },
-    /// A fault affects a clock or a disk, and would have no effect.
+    /// A fault needs a simulated program. A test does not inject it into a built-in node either.
     #[error(
-        "fault `{fault}` in {file} affects a clock or a disk, which the lab does not model; use \
-         `swelkie test` for this schedule"
+        "fault `{fault}` in {file} affects a clock, a disk or a connection, which the lab does not \
+         model; use `swelkie test` for this schedule"
     )]
     UnmodeledFault {
         /// The name of the schedule file.
@@ -615,6 +671,26 @@ pub enum CellError {
         /// The name of the fault.
         fault: String,
     },
+    /// The broadcasts are over too soon to measure random or repeating faults.
+    #[error(
+        "the faults of {file} recur, so the broadcasts must span at least {}, but they span {}",
+        exact_duration(*needed),
+        exact_duration(*span)
+    )]
+    TooFewBroadcasts {
+        /// The name of the schedule file.
+        file: String,
+        /// The shortest span that includes a whole period of each fault.
+        needed: Duration,
+        /// The time from the first broadcast to the last.
+        span: Duration,
+    },
+    /// Random or repeating faults go on until this time, which is not before the horizon.
+    #[error(
+        "the faults go on for {}, so `horizon` must be longer to let the nodes catch up",
+        exact_duration(*.0)
+    )]
+    NoTimeToCatchUp(Duration),
     /// The schedule file with this name lists operations, but the lab has no clients.
     #[error(
         "{0} lists operations, but the lab has no clients; use `swelkie test` for this schedule"

@@ -25,10 +25,7 @@ use swelkie_protocol::{Peer, Rng, Seed, Time};
 use super::conditions::{Broadcast, Conditions, Origin};
 use super::members::Members;
 use super::transport::{Admission, NetworkTransport, Rounds, Transport};
-use super::trial::{EndReason, Trial};
-
-/// The number of silent cycles after which the rumors have [died out](EndReason::DiedOut).
-const SILENT_CYCLES: u32 = 20;
+use super::trial::{EndReason, Reach, Trial};
 
 /// A cluster whose nodes all run the same strategy.
 pub struct Cluster {
@@ -90,6 +87,7 @@ impl Cluster {
                 next_broadcast: 0,
                 origins: Seed(0).rng(),
                 horizon: Time::ZERO + conditions.horizon,
+                wait_start: Time::ZERO + conditions.wait_start(),
                 is_endless: conditions.is_endless,
                 idle_ns: conditions.idle.map(|timeout| (Time::ZERO + timeout).0),
             },
@@ -124,6 +122,8 @@ struct Simulation {
     next_broadcast: usize,
     origins: Rng,
     horizon: Time,
+    /// See [`Conditions::wait_start`].
+    wait_start: Time,
     /// See [`Conditions::is_endless`].
     is_endless: bool,
     /// The time without rumor traffic after which a trial ends, in nanoseconds.
@@ -163,7 +163,19 @@ impl Simulation {
         self.members
             .counters
             .finish(self.members.shared.now, end_reason, is_cut_off);
-        &self.members.counters.trial
+
+        let trial = &mut self.members.counters.trial;
+        transport.report_faults(trial);
+
+        // Blame the horizon if it left no time to wait, or if a rumor reached a new node in the
+        // second half of the wait.
+        let midpoint = Time(self.wait_start.0.midpoint(self.horizon.0));
+        let is_late = |rumor: &Reach| rumor.start + rumor.last_delivery >= midpoint;
+        trial.is_timed_out = is_cut_off
+            && end_reason == EndReason::Horizon
+            && !trial.reached_all()
+            && (self.wait_start >= self.horizon || trial.accepted().any(is_late));
+        trial
     }
 
     /// Passes `input` to every node in order, and applies the effects.
@@ -185,7 +197,6 @@ impl Simulation {
 
     /// Processes events until the cluster is quiescent or a stop condition is met.
     fn run_to_end(&mut self, transport: &mut impl Transport, stop: &AtomicBool) -> EndReason {
-        let mut cycle_end = Time::ZERO;
         while !self.members.counters.finished {
             let fault_due = transport.next_fault_time();
             let broadcast_due = self.next_broadcast_time();
@@ -200,12 +211,6 @@ impl Simulation {
             if self.is_endless && fault_due > self.horizon && self.members.counters.is_complete() {
                 return EndReason::ReachedAll;
             }
-            if self.members.counters.silent_cycles > SILENT_CYCLES
-                && !self.members.counters.is_complete()
-                && next > self.horizon
-            {
-                return EndReason::DiedOut;
-            }
             if next > self.horizon || stop.load(Ordering::Relaxed) {
                 return EndReason::Horizon;
             }
@@ -213,10 +218,13 @@ impl Simulation {
                 return EndReason::Idle;
             }
 
+            let was_spreading = !self.members.counters.is_complete();
+
             // The order of these branches is the order of simultaneous events.
             self.members.shared.now = next;
             if fault_due == next {
                 transport.apply_faults(&mut self.members);
+                continue;
             } else if broadcast_due == next {
                 self.broadcast(transport);
             } else if message_due == next {
@@ -226,13 +234,11 @@ impl Simulation {
             {
                 self.members.fire(timer);
                 self.send(transport, timer.node);
+            }
 
-                // Count no cycles while a fault or a broadcast may still revive the rumors.
-                if next >= cycle_end && fault_due.min(broadcast_due) == Time::MAX {
-                    let last_due = transport.last_due().max(self.members.timers.last_due());
-                    cycle_end = last_due.unwrap_or(next);
-                    self.members.counters.silent_cycles += 1;
-                }
+            // Nodes that only compare what they all have already do not put a fault to the test.
+            if was_spreading || self.members.counters.last_activity == next {
+                transport.meet_active_faults();
             }
         }
         self.members.counters.end_reason()
@@ -246,13 +252,13 @@ impl Simulation {
         }
     }
 
-    /// Returns `true` if no broadcast remains and the idle timeout expires before `time`.
+    /// Returns `true` if the idle timeout expires before `time`.
     fn is_idle_at(&self, time: Time) -> bool {
         let Some(timeout) = self.idle_ns else {
             return false;
         };
-        let silence = time.0 - self.members.counters.last_activity.0;
-        silence > timeout && self.next_broadcast == self.broadcasts.len()
+        let silent_since = self.members.counters.last_activity.max(self.wait_start);
+        time.0.saturating_sub(silent_since.0) > timeout
     }
 
     /// Draws a random node from those that rumors must reach, by rejection sampling.

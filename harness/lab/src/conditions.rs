@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use swelkie_faults::{Action, Fault, Plan, ProcessFault};
+use swelkie_faults::{Action, Fault, Plan};
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::Peer;
 
@@ -45,6 +45,7 @@ pub struct Conditions {
     /// fault remains that could make a node lose one.
     pub is_endless: bool,
     /// Ends the trial after this long without rumor traffic. Needed for strategies that poll.
+    /// Silence counts only after the last broadcast, and after the faults that end in time.
     pub idle: Option<Duration>,
     /// The window over which peak load is measured. Windows are aligned to the start of the trial.
     ///
@@ -112,27 +113,26 @@ impl Conditions {
     /// Returns `true` if `fault` keeps its nodes down or paused past the horizon, which removes
     /// them from the [audience](crate::Trial::audience).
     pub(super) fn stops_permanently(&self, fault: &Fault) -> bool {
-        let Action::Process {
-            fault: effect,
-            forever,
-            ..
-        } = &fault.action
-        else {
-            return false;
-        };
-        match effect {
-            ProcessFault::Kill
-            | ProcessFault::Stop
-            | ProcessFault::Power(_)
-            | ProcessFault::Corrupt(_)
-            | ProcessFault::Pause => {}
-            ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {
-                return false;
-            }
-        }
+        matches!(fault.action, Action::Process { .. }) && self.end_of(fault).is_none()
+    }
 
-        let end_time = fault.duration.map(|duration| fault.at + duration);
-        *forever || end_time.is_none_or(|end| end > self.horizon)
+    /// Returns the time at which `fault` ends, or `None` if it lasts beyond the horizon.
+    fn end_of(&self, fault: &Fault) -> Option<Duration> {
+        let end = match fault.duration {
+            Some(duration) => fault.at + duration,
+            None if fault.scope.action.is_instantaneous() => fault.at,
+            None => return None,
+        };
+        (end <= self.horizon).then_some(end)
+    }
+
+    /// Returns the time from which the trial only waits for the nodes to catch up: that of the last
+    /// broadcast, or the last end of a fault if that is later.
+    pub(super) fn wait_start(&self) -> Duration {
+        let faults = self.faults.iter().flat_map(|plan| &plan.schedule.faults);
+        let ends = faults.filter_map(|fault| self.end_of(fault));
+        let broadcasts = self.broadcasts.iter().map(|broadcast| broadcast.at);
+        ends.chain(broadcasts).max().unwrap_or_default()
     }
 }
 

@@ -28,8 +28,6 @@ pub(crate) struct Counters {
     pub finished: bool,
     /// The last time at which a rumor was broadcast or sent.
     pub last_activity: Time,
-    /// The number of [cycles](EndReason::DiedOut) that have begun since `last_activity`.
-    pub silent_cycles: u32,
     /// The limit on messages sent and on timers fired.
     max_events: u64,
     /// The limit on messages in flight.
@@ -89,13 +87,14 @@ impl Counters {
                 setup: TrialTraffic::default(),
                 peak_load: 0,
                 met_fault: false,
+                met_every_fault: false,
                 end_reason: EndReason::Quiescent,
                 is_cut_off: false,
+                is_timed_out: false,
                 end_time: Time::ZERO,
             },
             finished: false,
             last_activity: Time::ZERO,
-            silent_cycles: 0,
             max_events: conditions.max_events,
             max_in_flight: conditions.max_in_flight,
             stopped: Vec::new(),
@@ -118,12 +117,10 @@ impl Counters {
         trial.traffic = TrialTraffic::default();
         trial.setup = TrialTraffic::default();
         trial.peak_load = 0;
-        trial.met_fault = false;
 
         self.stopped.clear();
         self.finished = false;
         self.last_activity = Time::ZERO;
-        self.silent_cycles = 0;
         self.rumors.clear();
         self.incomplete_rumors = rumors as u32;
         self.load.fill(Load::default());
@@ -138,7 +135,6 @@ impl Counters {
         }
 
         self.last_activity = now;
-        self.silent_cycles = 0;
         let rumor = Rumor(self.rumors.len() as u32);
         self.rumors.push(RumorProgress {
             reached: 0,
@@ -304,7 +300,6 @@ impl Counters {
         if multicast.rumors > 0 {
             traffic.rumor_messages += count;
             self.last_activity = now;
-            self.silent_cycles = 0;
         }
 
         // A duplicated message is sent once but received twice, hence the saturation.

@@ -19,8 +19,10 @@ use crate::cell::{Cell, CellTopology, ClockMode};
 pub struct Activity {
     /// `true` if a timer fired.
     pub timers: bool,
-    /// `true` if a fault may have affected a node or a message.
+    /// `true` if a trial [met a fault](Trial::met_fault).
     pub faults: bool,
+    /// `true` if a trial met every fault.
+    pub every_fault: bool,
     /// `true` if a node sent a message before the first broadcast.
     pub setup: bool,
 }
@@ -30,6 +32,7 @@ impl Activity {
         Activity {
             timers: trial.traffic.timers > 0,
             faults: trial.met_fault,
+            every_fault: trial.met_every_fault,
             setup: trial.setup.sent > 0,
         }
     }
@@ -39,6 +42,7 @@ impl BitOrAssign for Activity {
     fn bitor_assign(&mut self, other: Activity) {
         self.timers |= other.timers;
         self.faults |= other.faults;
+        self.every_fault |= other.every_fault;
         self.setup |= other.setup;
     }
 }
@@ -73,8 +77,10 @@ pub enum Reason {
     SingleBroadcast,
     /// The fault schedule has its own latency.
     LatencyOverridden,
-    /// No fault affected a node, or was active while a message was sent or received.
+    /// No fault restarted a node, or was active while a value was spreading.
     FaultsMissed,
+    /// The same holds for only some of the faults.
+    SomeFaultsMissed,
 }
 
 impl Ineffective {
@@ -82,7 +88,7 @@ impl Ineffective {
     pub(crate) fn is_certain(&self) -> bool {
         !matches!(
             self.reason,
-            Reason::UndeclaredTopology | Reason::OnlyPicksHubs
+            Reason::UndeclaredTopology | Reason::OnlyPicksHubs | Reason::SomeFaultsMissed
         )
     }
 
@@ -92,6 +98,7 @@ impl Ineffective {
         match self.reason {
             Reason::UndeclaredTopology => "(effect unknown)",
             Reason::OnlyPicksHubs => "(only picks hubs)",
+            Reason::SomeFaultsMissed => "(some had no effect)",
             _ => "(no effect)",
         }
     }
@@ -117,7 +124,8 @@ impl fmt::Display for Ineffective {
             Reason::NoNodes => "the percentage rounds to no node",
             Reason::SingleBroadcast => "there is only one broadcast",
             Reason::LatencyOverridden => "the fault schedule sets the latency",
-            Reason::FaultsMissed => "no fault was active while messages were sent or received",
+            Reason::FaultsMissed => "no value was spreading while the faults were active",
+            Reason::SomeFaultsMissed => "no value was spreading during one of the faults",
         };
         write!(f, "{} {}: {reason}", self.name, self.mark())
     }
@@ -151,6 +159,9 @@ impl Cell {
             "every" if self.broadcasts == 1 => Some(Reason::SingleBroadcast),
             "latency" if self.schedule_sets_latency() => Some(Reason::LatencyOverridden),
             "faults" if self.faults.is_some() && !activity.faults => Some(Reason::FaultsMissed),
+            "faults" if self.faults.is_some() && !activity.every_fault => {
+                Some(Reason::SomeFaultsMissed)
+            }
             _ => None,
         }
     }

@@ -19,7 +19,7 @@ pub enum XAxis {
     Metric(Metric),
 }
 
-/// A condition or strategy parameter that an experiment sets to a number.
+/// A condition or strategy parameter whose value is a number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Number {
     /// The name of the setting, as in the header of a table.
@@ -31,6 +31,9 @@ pub struct Number {
     /// The value in millionths of the unit. Unlike a float, an integer is read back exactly.
     pub(crate) millionths: u64,
     pub(crate) unit: Unit,
+    /// `true` if the experiment leaves the setting out. Such a number has a place on an axis, but
+    /// is no reason to draw that axis.
+    pub(crate) is_default: bool,
 }
 
 /// The unit of a setting, which decides the scale of its axis.
@@ -53,6 +56,7 @@ impl Number {
             variable: None,
             millionths: (value * 1e6).round() as u64,
             unit,
+            is_default: false,
         }
     }
 
@@ -60,11 +64,12 @@ impl Number {
         self.millionths as f64 / 1e6
     }
 
-    /// Returns the names by which the key `x` can refer to this number.
+    /// Returns the names by which the key `x` can refer to this number. A default has none.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         [self.name.as_str()]
             .into_iter()
             .chain(self.variable.as_deref())
+            .filter(|_| !self.is_default)
     }
 }
 
@@ -76,35 +81,35 @@ fn percent(fraction: f64) -> (f64, Unit) {
     (fraction * 100.0, Unit::Percent)
 }
 
-/// Returns the cluster size of a valid `cell`, and the other numbers that its experiment sets.
-/// `template` is the strategy as written, with its variables in braces.
+/// Returns the numbers of a valid `cell`. `template` is the strategy as written, with its variables
+/// in braces.
 pub(crate) fn numbers(cell: &Cell, template: &str) -> Vec<Number> {
     let mut numbers = vec![Number::new("nodes", (cell.nodes.into(), Unit::Nodes))];
-    for (name, _) in &cell.written {
-        let quantity = match name.as_str() {
-            "latency" => milliseconds(cell.latency.mean),
-            "loss" => percent(cell.loss),
-            "immune" => percent(cell.immune),
-            "immune-hubs" => percent(cell.immune_hubs),
-            "uplink" => (cell.uplink.unwrap_or(0.0) / 1e6, Unit::MegabytesPerSecond),
-            "payload" => (cell.payload.into(), Unit::Bytes),
-            "broadcasts" => (cell.broadcasts.into(), Unit::Count),
-            "every" => milliseconds(cell.every),
-            "start" => milliseconds(cell.start),
-            "idle" => milliseconds(cell.idle.unwrap_or_default()),
-            "horizon" => milliseconds(cell.horizon),
-            "round" => milliseconds(cell.round),
-            _ => continue,
-        };
-        numbers.push(Number::new(name, quantity));
+    let uplink = cell
+        .uplink
+        .map(|rate| (rate / 1e6, Unit::MegabytesPerSecond));
+    for (name, quantity) in [
+        ("latency", Some(milliseconds(cell.latency.mean))),
+        ("loss", Some(percent(cell.loss))),
+        ("immune", Some(percent(cell.immune))),
+        ("immune-hubs", Some(percent(cell.immune_hubs))),
+        ("uplink", uplink),
+        ("payload", Some((cell.payload.into(), Unit::Bytes))),
+        ("broadcasts", Some((cell.broadcasts.into(), Unit::Count))),
+        ("every", Some(milliseconds(cell.every))),
+        ("start", Some(milliseconds(cell.start))),
+        ("idle", cell.idle.map(milliseconds)),
+        ("horizon", Some(milliseconds(cell.horizon))),
+        ("round", Some(milliseconds(cell.round))),
+    ] {
+        numbers.extend(quantity.map(|quantity| Number {
+            is_default: !cell.sets(name),
+            ..Number::new(name, quantity)
+        }));
     }
 
     let ParsedSpec { entry, settings } = cell.parsed_strategy();
-    for parameter in entry
-        .parameters
-        .iter()
-        .filter(|each| settings.is_given(each.name))
-    {
+    for parameter in entry.parameters {
         let name = parameter.name;
         let quantity = match parameter.kind {
             Kind::Count | Kind::Peers | Kind::Number => (settings.number(name) as f64, Unit::Count),
@@ -116,12 +121,23 @@ pub(crate) fn numbers(cell: &Cell, template: &str) -> Vec<Number> {
             },
             Kind::Choice(_) => continue,
         };
+
+        // Skip a default that is not in force. Zero turns a parameter off, and a share or a
+        // probability replaces the fanout.
+        let is_default = !settings.is_given(name);
+        let is_replaced =
+            name == "fanout" && (settings.is_given("share") || settings.is_given("probability"));
+        if is_default && (quantity.0 == 0.0 || is_replaced) {
+            continue;
+        }
+
         let variable = assignments(template)
             .find(|&(written, _)| written == name)
             .and_then(|(_, value)| value?.split(['{', '}']).nth(1));
         numbers.push(Number {
             parameter: Some(name.to_owned()),
             variable: variable.map(str::to_owned),
+            is_default,
             ..Number::new(&parameter_label(entry.name, name), quantity)
         });
     }

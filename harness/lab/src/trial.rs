@@ -67,12 +67,16 @@ pub struct Trial {
     /// The maximum number of messages that one node received in a
     /// [`load_window`](super::Conditions::load_window).
     pub peak_load: u32,
-    /// `true` if a fault affected a node, or was active while a message was sent or received.
+    /// `true` if a fault restarted a node, or was active while a rumor was spreading.
     pub met_fault: bool,
+    /// `true` if that holds for each fault. Of a fault that recurs, one occurrence is enough.
+    pub met_every_fault: bool,
     /// The reason why the trial ended.
     pub end_reason: EndReason,
     /// `true` if messages, timers or broadcasts were still pending at the end.
     pub is_cut_off: bool,
+    /// `true` if the horizon cut the trial off while a rumor was still reaching new nodes.
+    pub is_timed_out: bool,
     /// The time of the last event.
     pub end_time: Time,
 }
@@ -86,12 +90,6 @@ pub enum EndReason {
     Idle,
     /// All accepted rumors reached all nodes, and the trial was configured to end at that point.
     ReachedAll,
-    /// At the horizon, a node lacked a rumor, but none had been sent for many cycles after the last
-    /// broadcast and fault.
-    ///
-    /// A *cycle* lasts until all messages and timers that were pending at its start are due. Unlike
-    /// a fixed duration, it grows with slow timers, delays and queues.
-    DiedOut,
     /// The next event was after the horizon.
     Horizon,
     /// The trial exceeded its limit on messages or timers.

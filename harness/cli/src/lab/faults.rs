@@ -18,12 +18,17 @@ use swelkie_lab::curve::VALUES_PER_RUN;
 use swelkie_protocol::units::{HumanDuration, Percentage};
 
 /// Combines the schedule and the loss of `cell`, the conditions of the search, into one schedule
-/// for a program. The result has no operations.
-pub(super) fn document(cell: &Cell) -> Document {
+/// for a program, whose broadcasts take the time `load`. The result has no operations.
+pub(super) fn document(cell: &Cell, load: Duration) -> Document {
     let mut document = match &cell.faults {
         Some(file) => file.spec.document().clone(),
         None => Document::default(),
     };
+
+    // As in a trial, random faults end with the broadcasts, so that the nodes can catch up.
+    if let Some(random) = &mut document.random {
+        random.until.get_or_insert(HumanDuration(load).into());
+    }
 
     // If a fault keeps a node down beyond the cell's horizon, which is the time limit of a trial,
     // stop the node for good. As in a trial, values then need not reach that node.

@@ -22,8 +22,9 @@ use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
 use swelkie_lab::curve::{Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
+use swelkie_lab::estimate::format_significant;
 use swelkie_lab::threshold::placeholder;
-use swelkie_protocol::units::HumanDuration;
+use swelkie_protocol::units::{HumanDuration, exact_duration};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
 use swelkie_store::Watcher;
@@ -149,10 +150,24 @@ impl NodeProgram {
     }
 
     /// Checks that the schedule of `cell` fits its cluster. Returns the warnings about the schedule.
-    pub(super) fn check_schedule(&self, cell: &Cell) -> Result<Vec<String>, UsageError> {
+    pub(super) fn check_schedule(&self, cell: &Cell) -> Result<Vec<String>> {
         let Some(file) = &cell.faults else {
             return Ok(Vec::new());
         };
+        if let Some(period) = file.first_random_period()
+            && self.load() < period.end
+        {
+            // Suggest about three times the minimum, so that a run has several faults.
+            let rate = VALUES_PER_RUN as f64 / (3.0 * period.end.as_secs_f64());
+            bail_usage!(
+                "to measure the random faults of {}, the broadcasts must span at least {}\n\
+                 help: spread the {VALUES_PER_RUN} values of a run over more time with `--rate {}`",
+                file.name,
+                exact_duration(period.end),
+                format_significant(rate, 1)
+            );
+        }
+
         // Plan with the user's original schedule, so that errors can point into its file. The
         // schedules of the actual runs are generated, and have no file.
         let spec = RunSpec {
@@ -170,7 +185,7 @@ impl NodeProgram {
         &self,
         cell: &Cell,
     ) -> Result<Option<ScheduleSpec>, UsageError> {
-        let mut document = faults::document(cell);
+        let mut document = faults::document(cell, self.load());
         // Without a schedule from the user, the command needs only `--loss`.
         if cell.faults.is_none() || document == Document::default() {
             return Ok(None);
@@ -228,11 +243,12 @@ impl NodeProgram {
 fn set_schedule(
     spec: &mut RunSpec,
     cell: &Cell,
+    load: Duration,
     broadcasts: Vec<OperationTable>,
 ) -> Result<(), UsageError> {
     let document = Document {
         operation: broadcasts,
-        ..faults::document(cell)
+        ..faults::document(cell, load)
     };
     spec.faults = Some(
         ScheduleSpec::new(document)
@@ -276,7 +292,7 @@ impl Program for NodeProgram {
             spec.concurrency = Some(Concurrency::PerNode(
                 CLIENTS_PER_NODE.max(2 * VALUES_PER_RUN as usize / nodes.len()),
             ));
-            set_schedule(&mut spec, cell, Vec::new()).map_err(RunError::from)?;
+            set_schedule(&mut spec, cell, self.load(), Vec::new()).map_err(RunError::from)?;
             let plan = Plan::with_harness(&spec, &self.harness).map_err(RunError::from)?;
             stopped = StoppedNodes::planned(plan.schedule());
         }
@@ -286,7 +302,8 @@ impl Program for NodeProgram {
         // other nodes. The repeated run is identical up to the time of the stop.
         let (report, after_heal, excused) = loop {
             let broadcasts = stopped.broadcasts(&nodes, self.interval, seed);
-            set_schedule(&mut spec, cell, broadcasts.clone()).map_err(RunError::from)?;
+            set_schedule(&mut spec, cell, self.load(), broadcasts.clone())
+                .map_err(RunError::from)?;
 
             // Use a temporary store, because the arrival times of values are read from the stored
             // journal.

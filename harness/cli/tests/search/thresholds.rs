@@ -318,6 +318,28 @@ fn faults_last_through_the_wait() {
 
 #[test]
 #[ignore = "slow"]
+fn random_faults_end_with_the_broadcasts() {
+    let project = Project::new();
+    project.write_node("node", "flood-retry");
+    project.write(
+        "kills.toml",
+        "[random]\nkinds = ['kill']\ninterval = '500ms'",
+    );
+    let search = project.run(&format!("{SHORT_SEARCH} --faults kills.toml -- {{k}}"));
+    assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+}
+
+#[test]
+fn strategy_search_with_random_faults_points_to_an_experiment_file() {
+    let project = Project::new();
+    project.write("kills.toml", "[random]\nkinds = ['kill']");
+    let search = project.run("lab threshold --builtin sample --vary fanout --faults kills.toml");
+    assert_eq!(search.status, 254, "{search}");
+    assert!(search.stderr.contains("`[[threshold]]`"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn search_ends_with_a_comparison_under_the_same_conditions() {
     let project = flooding_project();
     project.write("down.toml", "[[fault]]\nkind = 'kill'\ntargets = 'n0'");
@@ -346,6 +368,7 @@ fn schedule_of_a_program_is_checked_before_running() {
     for (schedule, error) in [
         ("[[fault]]\nkind = 'kill'\ntargets = 'n7'", "down.toml:3"),
         ("operations-until = '1s'", "makes its own broadcasts"),
+        ("[random]\nkinds = ['kill']", "`--rate 3`"),
     ] {
         project.write("down.toml", schedule);
         let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));

@@ -66,8 +66,12 @@ impl Obstacle {
     /// Returns the obstacle under the conditions of `cell`, if there is one. `load` is the period
     /// over which clients broadcast values to the program.
     pub(super) fn find(cell: &Cell, load: Duration) -> Option<Obstacle> {
-        let Ok(plan) = cell.draw_faults(Seed(0)) else {
-            return Some(Obstacle::UnsupportedFault);
+        let plan = match cell.draw_faults(Seed(0)) {
+            Ok(plan) => plan,
+            Err(CellError::TooFewBroadcasts { .. } | CellError::NoTimeToCatchUp(_)) => {
+                return Some(Obstacle::ChangingFaults);
+            }
+            Err(_) => return Some(Obstacle::UnsupportedFault),
         };
 
         // Accept only faults that last from time zero until the last value has spread, which takes

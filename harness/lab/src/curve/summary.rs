@@ -223,10 +223,12 @@ impl Curve {
     /// Describes the conditions, as in `On a grid of 25 nodes`.
     pub(crate) fn setting(&self) -> String {
         let cell = self.question.sampling.candidate_cell(0);
+        let met_fault = self.all_runs().any(|run| run.met_fault);
         let activity = Activity {
             setup: false,
             timers: true,
-            faults: self.all_runs().any(|run| run.met_fault),
+            faults: met_fault,
+            every_fault: met_fault,
         };
         describe_conditions(&cell, &cell.ineffective_conditions(activity))
     }
@@ -484,7 +486,7 @@ impl Curve {
         let reason = match self.obstacle? {
             Obstacle::UnsupportedFault => {
                 "the lab cannot inject these faults into a built-in strategy. It supports timed \
-                 faults with fixed targets, other than those of clocks and disks."
+                 faults with fixed targets, other than those of clocks, disks and connections."
             }
             Obstacle::ChangingFaults => {
                 "the faults change during a run. The lab measures a strategy with \

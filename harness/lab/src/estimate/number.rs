@@ -80,10 +80,10 @@ impl fmt::Display for Estimate {
 }
 
 impl Estimate {
-    /// Formats a fraction as a percentage without its interval: `14%`, `99.2%` or `>99.9%`.
+    /// Formats a fraction as a percentage without its interval: `14%`, `99.2%` or `≈0.06%`.
     ///
     /// Only the last digit is uncertain. The result is `0%` or `100%` only if the value is exactly
-    /// that. A bound such as `>99.9%` holds for the whole interval.
+    /// that. A value that would be rounded to either gets a `≈` and the first digit that differs.
     #[must_use]
     pub fn format_percent(&self) -> String {
         let percent = self.value * 100.0;
@@ -96,21 +96,12 @@ impl Estimate {
         let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
         let half_width = self.interval.half_width() * 100.0;
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));
-        let unit = power_of_ten(-places);
-        if percent < unit / 2.0 {
-            match enclosing_unit(self.interval.high * 100.0, places) {
-                Some((unit, places)) => {
-                    format!("<{}%", format_places(unit, places, Notation::Plain))
-                }
-                None => "≈0%".to_owned(),
-            }
-        } else if percent >= 100.0 - unit / 2.0 {
-            match enclosing_unit(100.0 - self.interval.low * 100.0, places) {
-                Some((unit, places)) => {
-                    format!(">{}%", format_places(100.0 - unit, places, Notation::Plain))
-                }
-                None => "≈100%".to_owned(),
-            }
+        let distance = percent.min(100.0 - percent);
+        if distance <= power_of_ten(-places) / 2.0 {
+            format!(
+                "≈{}%",
+                format_places(percent, places_for(distance, 1), Notation::Plain)
+            )
         } else {
             format!("{}%", format_places(percent, places, Notation::Plain))
         }
@@ -158,15 +149,6 @@ impl Estimate {
             format_places(margin, places, notation)
         )
     }
-}
-
-/// Returns the smallest of 1, 0.1, 0.01 and so on that is at least `distance`, with its number of
-/// decimal places, which is at most `max_places`.
-fn enclosing_unit(distance: f64, max_places: i32) -> Option<(f64, i32)> {
-    (0..=max_places)
-        .rev()
-        .map(|places| (power_of_ten(-places), places))
-        .find(|&(unit, _)| distance <= unit)
 }
 
 /// Returns the number of decimal places, from 0 to `wanted`, that an interval supports: those up

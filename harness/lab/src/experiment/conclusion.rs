@@ -8,8 +8,7 @@ use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
 
 use super::Experiment;
-use super::table::format_brief;
-use crate::Milestone;
+use super::table::{format_brief, reliability};
 use crate::cell::{Cell, CellTopology};
 use crate::effect::{Ineffective, Reason};
 use crate::estimate::{Estimate, format_percent_up};
@@ -18,7 +17,6 @@ use crate::measure::Metric;
 use crate::result::CellResult;
 use crate::threshold::{Search, Threshold, peak};
 
-const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 const COST: Metric = Metric::MessagesPerNode;
 
 /// The conditions that a strategy has to cope with. Strategies are ranked only if they were measured
@@ -39,7 +37,7 @@ const ENVIRONMENT: [&str; 13] = [
     "every-ms",
 ];
 
-/// The fraction of trials in which a strategy must reach all nodes to be recommended. The sentence
+/// The fraction of values that a strategy must bring to all nodes to be recommended. The sentence
 /// says "about 99%", but the limit is 98.5%, because the table may round that to 99%, and the
 /// sentence must not contradict the table.
 const RELIABLE: f64 = 0.985;
@@ -65,7 +63,20 @@ pub fn of_cells(cells: &[CellResult]) -> Option<String> {
     if outcomes.max()? == 0 {
         return Some("Nothing was measured, because no node accepted a value.".to_owned());
     }
-    let summary = recommend(cells).or_else(|| summarize(cells))?;
+
+    // A strategy that never met a fault would win a ranking without tolerating that fault.
+    let mut reasons = cells
+        .iter()
+        .flat_map(|cell| &cell.ineffective)
+        .map(|condition| condition.reason);
+    let summary = if reasons
+        .any(|reason| matches!(reason, Reason::FaultsMissed | Reason::SomeFaultsMissed))
+    {
+        summarize(cells)?
+            + " A row in which a fault had no effect does not show that its strategy tolerates the fault."
+    } else {
+        recommend(cells).or_else(|| summarize(cells))?
+    };
 
     let timed_out: u64 = cells.iter().map(|cell| cell.measurements.timed_out).sum();
     if timed_out == 0 {
@@ -88,10 +99,18 @@ fn summarize(cells: &[CellResult]) -> Option<String> {
         ""
     };
     Some(format!(
-        "All nodes were reached in {} of the trials, with {} messages per node{caveat}.",
-        range(cells, RELIABILITY)?,
+        "All nodes were reached {}, with {} messages per node{caveat}.",
+        how_often(cells, &range(cells, reliability(cells))?),
         range(cells, COST)?
     ))
+}
+
+/// Says what `share` of [`reliability`] refers to, as in `in 14% of the trials`.
+fn how_often(cells: &[CellResult], share: &str) -> String {
+    match reliability(cells) {
+        Metric::ValuesReachedAll => format!("for {share} of the values"),
+        _ => format!("in {share} of the trials"),
+    }
 }
 
 /// Formats the lowest and highest value of `metric`, such as `14% to 99.2%`.
@@ -120,8 +139,10 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
 
     let mut reliable = Vec::new();
     for rows in &strategies {
-        let mut estimates = rows.iter().filter_map(|row| estimate(row, RELIABILITY));
-        if estimates.all(|reliability| reliability.value >= RELIABLE) {
+        let mut estimates = rows
+            .iter()
+            .filter_map(|row| estimate(row, reliability(cells)));
+        if estimates.all(|share| share.value >= RELIABLE) {
             reliable.push(Rival {
                 name: name_of(rows),
                 cost: total_cost(rows)?,
@@ -130,7 +151,7 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
         }
     }
 
-    let mut standard = "in about 99% or more of the trials".to_owned();
+    let mut standard = how_often(cells, "about 99% or more");
     if strategies[0].len() > 1 {
         standard += " under each condition";
     }
@@ -506,12 +527,16 @@ pub(crate) fn describe_conditions(cell: &Cell, ineffective: &[Ineffective]) -> S
 
     let mut others = Vec::new();
     for (name, value) in &cell.written {
-        let had_effect = ineffective.iter().all(|condition| condition.name != *name);
-        match name.as_str() {
-            "nodes" | "topology" => {}
-            "loss" => others.push(format!("{} loss", exact_fraction(cell.loss))),
-            "faults" if had_effect => others.push(format!("the faults of {value}")),
-            _ if had_effect => others.push(format!("{name} {value}")),
+        let condition = ineffective.iter().find(|condition| condition.name == *name);
+        let reason = condition.map(|condition| condition.reason);
+        match (name.as_str(), reason) {
+            ("nodes" | "topology", _) => {}
+            ("loss", _) => others.push(format!("{} loss", exact_fraction(cell.loss))),
+            ("faults", None) => others.push(format!("the faults of {value}")),
+            (_, Some(Reason::SomeFaultsMissed)) => {
+                others.push(format!("only some of the faults of {value}"))
+            }
+            (_, None) => others.push(format!("{name} {value}")),
             _ => {}
         }
     }

@@ -25,7 +25,7 @@ pub fn shown_metrics(chosen: &[Metric], results: &[CellResult]) -> Vec<Metric> {
     let mut metrics = chosen.to_vec();
     if chosen.is_empty() {
         metrics.extend([
-            Metric::Reached(Milestone::P100),
+            reliability(results),
             Metric::Time(Milestone::P100),
             Metric::MessagesPerNode,
         ]);
@@ -40,6 +40,16 @@ pub fn shown_metrics(chosen: &[Metric], results: &[CellResult]) -> Vec<Metric> {
         metrics.push(Metric::TimedOut);
     }
     metrics
+}
+
+/// Returns the metric for the share of the values that reached all nodes. If each trial has one
+/// value, that is the share of the trials, which has an exact interval.
+pub(super) fn reliability(results: &[CellResult]) -> Metric {
+    if results.iter().all(|result| result.scale.rumors == 1) {
+        Metric::Reached(Milestone::P100)
+    } else {
+        Metric::ValuesReachedAll
+    }
 }
 
 /// Iterates over the point estimates of `metric` in the cells that measured it.

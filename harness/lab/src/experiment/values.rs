@@ -9,7 +9,7 @@ use swelkie_network::Latency;
 use swelkie_nodes::registry::{NodeEntry, SpecError, assignments};
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::units::{
-    Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
+    Unit, UnitError, exact_duration, parse_duration, parse_fraction, parse_rate, parse_size,
 };
 use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::{self, Shape, Topology};
@@ -176,14 +176,24 @@ impl<'a> CellParser<'a> {
                 CellError::ReactiveFault { .. }
                 | CellError::UnmodeledFault { .. }
                 | CellError::NothingAccepted
+                | CellError::TooFewBroadcasts { .. }
                 | CellError::ListedOperations(_) => "faults",
                 CellError::TooLarge(_) => "broadcasts",
-                CellError::HorizonTooLong(_) => "horizon",
+                CellError::HorizonTooLong(_) | CellError::NoTimeToCatchUp(_) => "horizon",
             };
             let diagnostic = self.error(key, error.to_string());
             match error {
                 CellError::Strategy(SpecError::UnknownNode { similar: None, .. }) => {
                     diagnostic.with_help(PROGRAM_HELP)
+                }
+                CellError::TooFewBroadcasts { needed, .. } => {
+                    // Suggest about three times the minimum, so that a trial has several faults.
+                    let every = exact_duration(needed / 20);
+                    let mut help = format!("set `broadcasts = 60` and `every = \"{every}\"`");
+                    if self.loader.is_command_line() {
+                        help += " in a `[[threshold]]` block of an experiment file";
+                    }
+                    diagnostic.with_help(help)
                 }
                 _ => diagnostic,
             }

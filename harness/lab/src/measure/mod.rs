@@ -135,11 +135,7 @@ impl Measurements {
             match trial.end_reason {
                 EndReason::ReachedAll => self.cut_off.reached_all += 1,
                 EndReason::Idle => self.cut_off.idle += 1,
-                EndReason::DiedOut => self.cut_off.horizon += 1,
-                EndReason::Horizon => {
-                    self.cut_off.horizon += 1;
-                    self.timed_out += u64::from(required > 0 && !trial.reached_all());
-                }
+                EndReason::Horizon => self.cut_off.horizon += 1,
                 EndReason::Quiescent | EndReason::MessageStorm => {}
             }
         }
@@ -152,6 +148,7 @@ impl Measurements {
             return;
         }
 
+        self.timed_out += u64::from(trial.is_timed_out);
         self.add_to_coverage_histogram(trial.min_coverage_percent(), 1);
         self.record(Sum::Coverage, billionths(trial.coverage()));
         self.record(
@@ -286,7 +283,8 @@ impl Measurements {
     /// Estimates a metric from the observed outcomes alone. Unlike [`Self::estimate`], this does
     /// not widen the interval for rare outcomes that no trial had. Returns `None` if no trial
     /// measured it.
-    pub(crate) fn observed(
+    #[must_use]
+    pub fn observed(
         &self,
         metric: Metric,
         scale: Scale,

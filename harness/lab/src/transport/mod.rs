@@ -19,6 +19,7 @@ use swelkie_nodes::strategy::Rumor;
 use swelkie_protocol::{Peer, Seed, Time};
 
 use super::members::{MemberTimer, Members};
+use super::trial::Trial;
 
 pub(crate) use network::NetworkTransport;
 pub(crate) use rounds::Rounds;
@@ -34,9 +35,6 @@ pub(crate) trait Transport {
     /// Returns the due time of the next message, or [`Time::MAX`] if none is in flight.
     fn next_due(&self) -> Time;
 
-    /// Returns the due time of the last message in flight.
-    fn last_due(&self) -> Option<Time>;
-
     /// Applies the pending effects of `from`: sends its messages and sets its timers.
     fn send(&mut self, members: &mut Members, from: Peer);
 
@@ -50,6 +48,12 @@ pub(crate) trait Transport {
 
     /// Starts and ends the faults that are due now.
     fn apply_faults(&mut self, _members: &mut Members) {}
+
+    /// Records that a rumor was spreading under the faults that are active now.
+    fn meet_active_faults(&mut self) {}
+
+    /// Records in `trial` which faults it has met.
+    fn report_faults(&self, _trial: &mut Trial) {}
 
     /// Offers a client's broadcast to `node`.
     fn offer_broadcast(&mut self, _node: Peer, _rumor: Rumor) -> Admission {

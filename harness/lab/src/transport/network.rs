@@ -20,6 +20,7 @@ use swelkie_protocol::{Peer, Seed, Time};
 use super::{Admission, LOSS, Transport, Uplink};
 use crate::conditions::Conditions;
 use crate::members::{MemberTimer, Members};
+use crate::trial::Trial;
 
 /// A transport over the simulated network, with uplink limits and process faults.
 #[derive(Debug)]
@@ -33,8 +34,12 @@ pub(crate) struct NetworkTransport {
     next_step: usize,
     /// For each fault, `true` if it stops nodes permanently.
     permanent: Vec<bool>,
-    /// The number of active link faults. The network settings of the schedule count as one.
-    link_faults: usize,
+    /// The indices of the faults, grouped with their repeats.
+    repeats: Vec<Vec<usize>>,
+    /// For each fault, `true` if the trial has [met](Trial::met_fault) it.
+    met: Vec<bool>,
+    /// The indices of the active faults that the trial has yet to meet.
+    unmet: Vec<usize>,
     /// The network. Its payloads are message handles.
     network: Network<u32>,
     states: Vec<NodeState>,
@@ -108,7 +113,9 @@ impl NetworkTransport {
             steps: plan.schedule.steps(),
             next_step: 0,
             permanent,
-            link_faults: 0,
+            repeats: plan.schedule.repeats(),
+            met: vec![false; plan.schedule.faults.len()],
+            unmet: Vec::new(),
             plan,
             states: vec![NodeState::default(); conditions.nodes as usize],
             packets: 0,
@@ -176,23 +183,13 @@ impl Transport for NetworkTransport {
         }
         self.next_step = 0;
         self.packets = 0;
-        let NetworkPlan {
-            latency,
-            fifo,
-            permanent,
-            ..
-        } = &self.plan.network;
-        self.link_faults =
-            usize::from(latency.is_some() || fifo.is_some() || !permanent.is_empty());
+        self.met.fill(false);
+        self.unmet.clear();
         self.states.fill_with(NodeState::default);
     }
 
     fn next_due(&self) -> Time {
         self.network.next_deadline().unwrap_or(Time::MAX)
-    }
-
-    fn last_due(&self) -> Option<Time> {
-        self.network.last_deadline()
     }
 
     /// Stores the records of `from`, and passes the messages that it has just sent to the network.
@@ -212,7 +209,6 @@ impl Transport for NetworkTransport {
         let mut dests = shared.effects.dests.iter();
         for multicast in &shared.messages {
             counters.record_sent(now, multicast);
-            counters.trial.met_fault |= self.link_faults > 0;
             for dest in dests.by_ref().take(multicast.count as usize) {
                 // The message is stored once, with a count of its copies that starts at the number
                 // of destinations. A duplicate raises that count, and a loss lowers it.
@@ -230,7 +226,6 @@ impl Transport for NetworkTransport {
     }
 
     fn deliver(&mut self, members: &mut Members) {
-        members.counters.trial.met_fault |= self.link_faults > 0;
         match self.network.poll(members.shared.now) {
             None => {}
             Some(Arrival::Dropped { packet, .. }) => drop_copy(members, packet.payload),
@@ -270,6 +265,19 @@ impl Transport for NetworkTransport {
                 FaultEdge::End => self.end_fault(members, step.fault),
             }
         }
+    }
+
+    fn meet_active_faults(&mut self) {
+        while let Some(index) = self.unmet.pop() {
+            self.met[index] = true;
+        }
+    }
+
+    fn report_faults(&self, trial: &mut Trial) {
+        trial.met_fault = self.met.contains(&true) || self.plan.network != NetworkPlan::default();
+        let mut groups = self.repeats.iter();
+        trial.met_every_fault =
+            trial.met_fault && groups.all(|group| group.iter().any(|&index| self.met[index]));
     }
 
     fn offer_broadcast(&mut self, node: Peer, rumor: Rumor) -> Admission {
@@ -333,10 +341,10 @@ impl NetworkTransport {
     /// Starts the fault at `index` in the schedule.
     fn start_fault(&mut self, members: &mut Members, index: usize) {
         let now = members.shared.now;
+        self.unmet.push(index);
         match self.plan.schedule.faults[index].action.clone() {
             Action::Operator { .. } => unreachable!("a cell rejects operator faults"),
             Action::Link { links, fault } => {
-                self.link_faults += 1;
                 self.network
                     .start_fault(now, FaultId(index as u32), links, fault);
             }
@@ -346,7 +354,8 @@ impl NetworkTransport {
                 forever,
                 wipe,
             } => {
-                members.counters.trial.met_fault = true;
+                // A node that restarts can lose even the rumors that have finished spreading.
+                self.met[index] = fault != ProcessFault::Pause && !self.permanent[index];
                 self.update_audience(members, index, &nodes);
                 let kill = Kill {
                     forever,
@@ -368,12 +377,7 @@ impl NetworkTransport {
         kill: Kill,
     ) {
         match fault {
-            ProcessFault::Kill
-            | ProcessFault::Stop
-            | ProcessFault::Power(_)
-            | ProcessFault::Corrupt(_) => {
-                self.kill(members, node, kill);
-            }
+            ProcessFault::Kill | ProcessFault::Stop => self.kill(members, node, kill),
             ProcessFault::Pause => self.state(node).pauses += 1,
             // A restart is a kill that ends immediately.
             ProcessFault::Restart if self.state(node).is_up() => {
@@ -386,7 +390,7 @@ impl NetworkTransport {
             }
             // A restart does not affect a node that is already down, and a cell rejects faults
             // of clocks and disks.
-            ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {}
+            _ => {}
         }
     }
 
@@ -405,9 +409,9 @@ impl NetworkTransport {
 
     /// Ends the fault at `index` in the schedule. A process fault that lasts forever is not undone.
     fn end_fault(&mut self, members: &mut Members, index: usize) {
+        self.unmet.retain(|&active| active != index);
         match self.plan.schedule.faults[index].action.clone() {
             Action::Link { .. } => {
-                self.link_faults -= 1;
                 let now = members.shared.now;
                 self.network.end_fault(now, FaultId(index as u32));
             }
@@ -415,16 +419,9 @@ impl NetworkTransport {
             Action::Process { nodes, fault, .. } => {
                 for node in peers(&nodes) {
                     match fault {
-                        ProcessFault::Kill
-                        | ProcessFault::Stop
-                        | ProcessFault::Power(_)
-                        | ProcessFault::Corrupt(_) => {
-                            self.end_kill(members, node);
-                        }
+                        ProcessFault::Kill | ProcessFault::Stop => self.end_kill(members, node),
                         ProcessFault::Pause => self.end_pause(members, node),
-                        ProcessFault::Restart
-                        | ProcessFault::Clock { .. }
-                        | ProcessFault::DiskError(_) => {}
+                        _ => {}
                     }
                 }
             }

@@ -88,10 +88,6 @@ impl Transport for Rounds {
         self.queue.next_due().unwrap_or(Time::MAX)
     }
 
-    fn last_due(&self) -> Option<Time> {
-        self.queue.last_due()
-    }
-
     /// Queues the messages that `from` has just sent, except for the copies that are lost.
     fn send(&mut self, members: &mut Members, from: Peer) {
         let due = members.shared.now + self.latency;

@@ -1,6 +1,7 @@
 //! `swelkie lab` from the command line: resuming after an interrupt, results that are independent
 //! of thread and shard count, and error messages.
 
+mod agreement;
 mod recomputed;
 
 use std::collections::BTreeMap;

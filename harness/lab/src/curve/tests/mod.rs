@@ -369,6 +369,10 @@ fn baselines_need_faults_that_are_the_same_for_every_value() {
             "targets = 'n0'\nat = '500ms'",
             Some(Obstacle::ChangingFaults),
         ),
+        (
+            "targets = 'n0'\nfor = '1s'\nevery = '2s'",
+            Some(Obstacle::ChangingFaults),
+        ),
         ("targets = 'busiest'", Some(Obstacle::UnsupportedFault)),
     ] {
         let schedule = swelkie_faults::parse("", &format!("[[fault]]\nkind = 'kill'\n{keys}"));

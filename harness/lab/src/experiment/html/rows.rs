@@ -14,6 +14,9 @@ use crate::sweep::Number;
 /// The text that stands for the swept number in the name of a series.
 const SWEPT: &str = "…";
 
+/// The text for a swept condition that has no limit by default, and so no place on the axis.
+const UNLIMITED: &str = "unlimited";
+
 /// Rows that differ only in the swept number, or one row that lacks that number.
 pub(super) struct Group<'a> {
     /// The `label` of the rows' block.
@@ -44,16 +47,21 @@ pub(super) fn swept_name(cells: &[CellResult]) -> Option<&str> {
 /// Groups the rows that differ only in the setting or variable called `swept`.
 pub(super) fn group<'a>(cells: &'a [CellResult], swept: Option<&str>) -> Vec<Group<'a>> {
     let table = table::settings(cells);
-    let mut axis_unit = None;
+    let is_swept = |number: &&Number| number.names().any(|name| Some(name) == swept);
+    let all_numbers = cells.iter().flat_map(|cell| &cell.numbers);
+    let on_axis: Vec<&Number> = all_numbers.filter(is_swept).collect();
+
     let mut groups: Vec<Group> = Vec::new();
     for (cell, row) in cells.iter().zip(table.rows) {
         // A variable can set several parameters. They share an axis only if they share a unit.
-        let mut numbers = Vec::new();
-        for number in &cell.numbers {
-            let is_swept = number.names().any(|name| Some(name) == swept);
-            if is_swept && *axis_unit.get_or_insert(number.unit) == number.unit {
-                numbers.push(number);
-            }
+        let mut numbers: Vec<&Number> = cell.numbers.iter().filter(is_swept).collect();
+        numbers.retain(|number| number.unit == on_axis[0].unit);
+        // A row that has the setting by default, or without the variable, is on the axis too.
+        if numbers.is_empty() {
+            numbers.extend(cell.numbers.iter().find(|number| {
+                let mut others = on_axis.iter();
+                others.any(|other| other.name == number.name && on_axis[0].unit == number.unit)
+            }));
         }
 
         let mut settings: Vec<(String, String)> = table.headers.iter().cloned().zip(row).collect();
@@ -68,6 +76,11 @@ pub(super) fn group<'a>(cells: &'a [CellResult], swept: Option<&str>) -> Vec<Gro
                     _ => SWEPT.to_owned(),
                 };
                 *text = with_mark(&cell.ineffective, header, text);
+            } else if on_axis
+                .iter()
+                .any(|number| number.name == *header && number.parameter.is_none())
+            {
+                UNLIMITED.clone_into(text);
             }
         }
 
@@ -120,9 +133,10 @@ impl Group<'_> {
             .settings
             .iter()
             .filter(|setting| {
-                rivals
-                    .clone()
-                    .any(|other| !other.settings.contains(setting))
+                setting.1 == UNLIMITED
+                    || rivals
+                        .clone()
+                        .any(|other| !other.settings.contains(setting))
             })
             .partition(|(_, text)| text.is_empty());
 

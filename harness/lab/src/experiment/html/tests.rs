@@ -152,6 +152,31 @@ fn legend_names_the_settings_in_which_series_differ() {
             "nodes, log scale",
             ["uplink not set", "uplink 1MB/s"],
         ),
+        // A default is a point. Only a limit that is not set has no place on the axis.
+        (
+            "cells = [{ label = 'a', strategy = 'flood', loss = ['1%', '2%'] }, \
+             { label = 'b', strategy = 'flood' }]",
+            "loss (%)",
+            ["a", "b"],
+        ),
+        (
+            "cells = [{ label = 'a', strategy = 'flood', uplink = ['1MB/s', '2MB/s'] }, \
+             { label = 'b', strategy = 'flood' }]",
+            "uplink (MB/s)",
+            ["a", "b, uplink unlimited: 100%"],
+        ),
+        (
+            "cells = [{ label = 'a', strategy = 'sample:fanout={f}', vary.f = [1, 2] }, \
+             { label = 'b', strategy = 'sample' }]",
+            "fanout",
+            ["a", "b"],
+        ),
+        (
+            "cells = [{ label = 'a', strategy = 'sample:fanout={f}', vary.f = [1, 2] }, \
+             { label = 'b', strategy = 'sample:share=100%' }]",
+            "fanout",
+            ["a", "b: 100%"],
+        ),
         (
             "x = 'peers told'\n[defaults]\nstrategy = 'sample:fanout={peers told}'\n\
              vary.'peers told' = [1, 2]\nnodes = [3, 4]",
@@ -321,8 +346,10 @@ fn assert_chart_matches_table(results: &[CellResult], swept: &str, metric: Metri
             let estimate = row.estimate(metric, Confidence::P95).unwrap();
             assert_eq!(point.y, estimate.value * y_scale);
             assert!(point.high <= chart.y.range.end);
-            if number.is_some() {
-                let x: f64 = row.condition(column).unwrap().parse().unwrap();
+            // The CSV file leaves out the defaults of parameters.
+            if let Some(text) = row.condition(column) {
+                assert!(number.is_some());
+                let x: f64 = text.parse().unwrap();
                 assert!((point.x - x * x_scale).abs() < 1e-9);
                 assert!(chart.x.range.contains(&point.x));
             }
@@ -343,7 +370,8 @@ proptest! {
     fn points_are_cells_and_lines_vary_one_setting(blocks in prop::collection::vec(block(), 1..4)) {
         let (_, results) = run_experiment(&format!("trials = 2\n{}", blocks.concat()));
         let numbers = results.iter().flat_map(|result| &result.numbers);
-        for swept in numbers.map(|number| &number.name).unique() {
+        let given = numbers.filter(|number| !number.is_default);
+        for swept in given.map(|number| &number.name).unique() {
             assert_chart_matches_table(&results, swept, Metric::Coverage);
             assert_chart_matches_table(&results, swept, Metric::MessagesPerNode);
         }

@@ -1,6 +1,7 @@
 //! The conclusions of experiments, and the marks of conditions that had no effect.
 
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use super::*;
 use crate::result::CellResult;
@@ -231,37 +232,145 @@ fn horizon_is_blamed_only_for_the_trials_that_it_cut_off() {
 
 #[test]
 fn horizon_is_not_blamed_for_a_value_that_has_died_out() {
-    let results = run("strategy = 'views:picks=1,links=directed,redraw=200ms'\nhorizon = '9s'");
-    assert_eq!(results[0].measurements.cut_off.horizon, 50);
-    assert_eq!(results[0].measurements.timed_out, 0);
-
-    // These trials end before the first round, the first delivery, and the last broadcast.
     for conditions in [
-        "horizon = '1ms'",
-        "horizon = '2s'\nlatency = '3s'",
-        "horizon = '5s'\nbroadcasts = 2\nevery = '9s'",
+        "strategy = 'views:picks=1,links=directed,redraw=200ms'",
+        // These nodes answer links with all their values for a while, which reach no new node.
+        "strategy = 'views:picks=1,redraw=200ms'\nlatency = '100ms'\nnodes = 10",
     ] {
-        let results = run(&format!("strategy = 'bloom'\nnodes = 3\n{conditions}"));
-        assert_eq!(results[0].measurements.timed_out, 50, "{conditions}");
+        let results = run(&format!("{conditions}\nhorizon = '4s'"));
+        assert!(results[0].measurements.cut_off.horizon > 0, "{conditions}");
+        assert_eq!(results[0].measurements.timed_out, 0, "{conditions}");
+    }
+
+    // The wait begins when the partition ends. By its second half, the value has died out.
+    let partition = "kind = 'partition'\ntargets = 'n0'\nat = '2s'\nfor = '1s'";
+    let rest = "strategy = 'views:picks=1,links=directed,redraw=200ms'\nhorizon = '4s'\n\
+                broadcasts = 2\nevery = '2.5s'";
+    let results = run_cells(&with_fault(partition, rest));
+    assert_eq!(results[0].measurements.timed_out, 0);
+}
+
+#[test]
+fn horizon_is_blamed_if_it_comes_before_the_last_broadcast() {
+    let results = run("strategy = 'flood'\nhorizon = '5s'\nbroadcasts = 2\nevery = '9s'");
+    assert_eq!(results[0].measurements.timed_out, 50);
+}
+
+#[test]
+fn silence_counts_only_after_the_faults_that_end() {
+    let rest = "strategy = 'bloom'\nidle = '1s'\nhorizon = '9s'";
+    for fault in [
+        "kind = 'partition'\ntargets = 'n0'\nfor = '3s'",
+        "kind = 'restart'\ntargets = 'n0'\nat = '3s'\nwipe = true",
+    ] {
+        let results = run_cells(&with_fault(fault, rest));
+        assert_eq!(value(&results[0], Metric::ValuesReachedAll), 1.0, "{fault}");
+        assert_eq!(results[0].ineffective, [], "{fault}");
+    }
+
+    let results = run_cells(&with_fault("kind = 'partition'\ntargets = 'n0'", rest));
+    assert_eq!(results[0].measurements.cut_off.idle, 50);
+}
+
+#[test]
+fn recurring_faults_end_with_the_last_broadcast() {
+    let rest = "strategy = 'flood'\nstart = '1s'\nbroadcasts = 11\nevery = '1s'";
+    for (schedule, last_end) in [
+        ("[random]\nkinds = ['kill']", 11),
+        ("[random]\nkinds = ['loss']\nuntil = '30s'", 30),
+        (
+            "[[fault]]\nkind = 'loss'\nprobability = '9%'\nfor = '1s'\nevery = '3s'",
+            10,
+        ),
+    ] {
+        let cell = &with_schedule(schedule, rest).unwrap().cells[0];
+        let plans = (0..50).map(|seed| cell.draw_faults(Seed(seed)).unwrap().unwrap());
+        let faults = plans.flat_map(|plan| plan.schedule.faults);
+        let ends = faults.map(|fault| fault.at + fault.duration.unwrap());
+        assert_eq!(
+            ends.max(),
+            Some(Duration::from_secs(last_end)),
+            "{schedule}"
+        );
     }
 }
 
 #[test]
-fn value_that_is_held_up_has_not_died_out() {
-    for (fault, conditions) in [
-        ("kind = 'slow'\ndelay = '20s'", ""),
-        ("kind = 'hold'\nfor = '20s'", ""),
-        ("kind = 'partition'\ntargets = 'n0'\nfor = '20s'", ""),
+fn recurring_faults_need_time_during_and_after_the_broadcasts() {
+    let random = "[random]\nkinds = ['kill']";
+    let repeating = "[[fault]]\nkind = 'restart'\ntargets = 'one'\nevery = '2s'";
+    let errors = [
+        (random, ""),
+        (random, "broadcasts = 10\nevery = '1s'"),
         (
-            "kind = 'pause'\ntargets = 'n0'\nfor = '1ms'",
-            "uplink = '1KB/s'\npayload = '20KB'",
+            &format!("{random}\nat = '5s'"),
+            "broadcasts = 11\nevery = '1s'",
+        ),
+        (repeating, ""),
+        (&format!("{random}\nuntil = '1h'"), ""),
+    ]
+    .map(|(schedule, rest)| {
+        let error = with_schedule(schedule, &format!("strategy = 'flood'\n{rest}")).unwrap_err();
+        format!(
+            "{}\nhelp: {}",
+            error.message(),
+            error.help().unwrap_or("none")
+        )
+    });
+    assert_snapshot!(errors.join("\n"));
+}
+
+#[test]
+fn strategy_that_missed_a_fault_is_not_recommended() {
+    let late = "[[fault]]\nkind = 'partition'\ntargets = 'n0'\nat = '3s'\nfor = '1s'";
+    for (schedule, mark) in [
+        (late, "(no effect)"),
+        (
+            "[[fault]]\nkind = 'pause'\ntargets = 'n0'\nat = '3s'\nfor = '1s'",
+            "(no effect)",
+        ),
+        (
+            "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '3s'",
+            "(no effect)",
+        ),
+        (
+            &format!("{late}\n[network]\nloss = '1%'"),
+            "(some had no effect)",
+        ),
+        (
+            &format!("{late}\n[[fault]]\nkind = 'slow'\ndelay = '1ms'"),
+            "(some had no effect)",
         ),
     ] {
-        let rest =
-            format!("strategy = 'views:links=directed,redraw=200ms'\nhorizon = '9s'\n{conditions}");
-        let results = run_cells(&with_fault(fault, &rest));
-        assert_eq!(results[0].measurements.timed_out, 50, "{fault}");
+        // The nodes of `bloom` keep sending during the fault, although they all have the value.
+        let rest = "strategy = ['flood', 'bloom']\nhorizon = '5s'";
+        let results = run_cells(&with_schedule(schedule, rest).unwrap());
+        assert!(
+            rows(&results).iter().all(|row| row.ends_with(mark)),
+            "{schedule}"
+        );
+
+        let sentence = conclusion::of_cells(&results).unwrap();
+        assert!(
+            !sentence.contains('`') && sentence.contains("had no effect"),
+            "{sentence}"
+        );
     }
+}
+
+#[test]
+fn several_broadcasts_are_ranked_by_values() {
+    // About 99.4% of the values reach all nodes with a fanout of 5, but only half of the trials.
+    let results = run("nodes = 10\nbroadcasts = 100\nstrategy = ['sample:fanout=5', 'flood']");
+    assert_eq!(
+        conclusion::of_cells(&results).unwrap(),
+        "`sample:fanout=5` sent the fewest messages of the strategies that reached all nodes for \
+         about 99% or more of the values."
+    );
+    assert_eq!(
+        table::shown_metrics(&[], &results)[0],
+        Metric::ValuesReachedAll
+    );
 }
 
 #[test]
@@ -283,11 +392,14 @@ fn with_restart(at: &str, rest: &str) -> Experiment {
 
 /// Parses an experiment with 5 nodes and a fault that has these `keys`. `rest` continues the defaults.
 fn with_fault(keys: &str, rest: &str) -> Experiment {
+    with_schedule(&format!("[[fault]]\n{keys}"), rest).unwrap()
+}
+
+fn with_schedule(schedule: &str, rest: &str) -> Result<Experiment, Diagnostic> {
     let directory = tempfile::tempdir().unwrap();
-    let schedule = format!("[[fault]]\n{keys}");
     std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
     let text = format!("[defaults]\nnodes = 5\nfaults = 'faults.toml'\n{rest}");
-    Experiment::parse(directory.path().join("test.toml"), &text, &Registry::new()).unwrap()
+    Experiment::parse(directory.path().join("test.toml"), &text, &Registry::new())
 }
 
 fn value(result: &CellResult, metric: Metric) -> f64 {
