@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use swelkie_protocol::{Peer, Seed, Time};
 
+use crate::interval::Proportion;
+
 /// A coverage level whose time is recorded for each rumor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Milestone {
@@ -162,12 +164,13 @@ impl Trial {
         self.min_coverage_percent() == 100
     }
 
-    /// Returns the fraction of the rumors that reached the whole audience.
-    pub(crate) fn reached_all_fraction(&self) -> f64 {
-        let complete = self
-            .required()
-            .filter(|rumor| rumor.time_to(Milestone::P100).is_some());
-        complete.count() as f64 / self.required().count().max(1) as f64
+    /// Counts the rumors that reached the whole audience, out of those that were not rejected.
+    pub(crate) fn values_reached_all(&self) -> Proportion {
+        let mut values = Proportion::default();
+        for rumor in self.required() {
+            values.record(rumor.time_to(Milestone::P100).is_some());
+        }
+        values
     }
 
     /// Returns the lowest coverage of any rumor, in percent, rounded down.

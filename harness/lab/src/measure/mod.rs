@@ -99,6 +99,8 @@ pub struct Measurements {
     pub events: u64,
     /// The kinds of event that occurred in any trial.
     pub activity: Activity,
+    /// The rumors of all trials that reached all nodes, out of those that were not rejected.
+    values: Proportion,
     sums: [Moments; Sum::COUNT],
 }
 
@@ -127,7 +129,8 @@ pub struct Scale {
 impl Measurements {
     /// Adds a trial that was run with the given `detail`.
     pub(crate) fn add(&mut self, trial: &Trial, detail: Detail) {
-        let required = trial.required().count() as u64;
+        let values = trial.values_reached_all();
+        let required = values.trials;
         self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
         self.events += trial.traffic.sent + trial.traffic.timers;
         self.activity |= Activity::of(trial);
@@ -153,8 +156,9 @@ impl Measurements {
         self.record(Sum::Coverage, billionths(trial.coverage()));
         self.record(
             Sum::ValuesReachedAll,
-            billionths(trial.reached_all_fraction()),
+            billionths(values.successes as f64 / required as f64),
         );
+        self.values += values;
 
         // A trial contributes one value per sum, so times are first averaged over its rumors.
         if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| rumor.last_delivery)) {
@@ -210,6 +214,7 @@ impl Measurements {
         self.cut_off.horizon += other.cut_off.horizon;
         self.timed_out += other.timed_out;
         self.empty += other.empty;
+        self.values += other.values;
         self.events += other.events;
         self.activity |= other.activity;
         for (sum, other) in self.sums.iter_mut().zip(&other.sums) {
@@ -335,6 +340,17 @@ impl Measurements {
         }
 
         let mut estimate = Estimate::mean(moments, unit, confidence);
+        if metric == Metric::ValuesReachedAll {
+            // Count each value once, as `swelkie compare` does. The mean would give more weight to
+            // the values of a trial in which many were rejected. The trials still set the margin,
+            // because the values of one trial are not independent.
+            estimate.value = self.values.estimate()?;
+            let margin = estimate.interval.half_width();
+            estimate.interval = Interval {
+                low: estimate.value - margin,
+                high: estimate.value + margin,
+            };
+        }
         if metric.is_fraction() {
             estimate.interval = estimate.interval.of_fraction();
         }

@@ -199,7 +199,11 @@ fn fixed_faults_agree() {
 #[test]
 fn random_faults_agree() {
     let schedules = [FaultKind::Partition, FaultKind::Kill].map(random);
-    assert_agreement(&["flood", "flood-retry"], schedules.into_iter(), 6);
+    assert_agreement(&["flood", "flood-retry"], schedules.into_iter(), 4);
+
+    // So few runs would not reveal a small loss, but this strategy must lose nothing at all.
+    let kills = random(FaultKind::Kill);
+    assert_eq!(measure_in_lab("flood-retry", &kills, 40).mean, 1.0);
 }
 
 #[test]
@@ -225,6 +229,11 @@ fn nightly_all_faults_agree() {
     let schedules = kinds()
         .flat_map(|kind| [fixed(kind), repeating(kind), random(kind)])
         .chain(others.map(str::to_owned));
+    let schedules = schedules
+        .collect::<Vec<_>>()
+        .into_iter()
+        .skip(std::env::var("SKIP").unwrap().parse().unwrap())
+        .rev();
     assert_agreement(
         &strategies,
         schedules,

@@ -442,6 +442,19 @@ fn rejected_values_lower_neither_reliability_nor_cost() {
 }
 
 #[test]
+fn every_accepted_value_has_the_same_weight() {
+    // If the fault hits n0, the second value is rejected. In every trial, only the third value,
+    // which follows the fault, reaches all nodes.
+    let kill = "kind = 'kill'\ntargets = 'one'\nat = '500ms'\nfor = '1s'";
+    let rest = "strategy = 'flood'\norigin = 'n0'\nbroadcasts = 3\nevery = '1s'";
+    let result = &run_cells(&with_fault(kill, rest))[0];
+
+    let accepted = 3.0 * (1.0 - value(result, Metric::Rejected));
+    assert!(accepted < 3.0);
+    assert!((value(result, Metric::ValuesReachedAll) - 1.0 / accepted).abs() < 1e-6);
+}
+
+#[test]
 fn threshold_search_counts_only_accepted_values() {
     let experiment = with_restart(
         "0s",
