@@ -225,7 +225,8 @@ impl Simulation {
             if fault_due == next {
                 transport.apply_faults(&mut self.members);
                 continue;
-            } else if broadcast_due == next {
+            }
+            if broadcast_due == next {
                 self.broadcast(transport);
             } else if message_due == next {
                 transport.deliver(&mut self.members);

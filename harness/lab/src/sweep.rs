@@ -85,27 +85,27 @@ fn percent(fraction: f64) -> (f64, Unit) {
 /// in braces.
 pub(crate) fn numbers(cell: &Cell, template: &str) -> Vec<Number> {
     let mut numbers = vec![Number::new("nodes", (cell.nodes.into(), Unit::Nodes))];
+    let conditions = [
+        ("latency", milliseconds(cell.latency.mean)),
+        ("loss", percent(cell.loss)),
+        ("immune", percent(cell.immune)),
+        ("immune-hubs", percent(cell.immune_hubs)),
+        ("payload", (cell.payload.into(), Unit::Bytes)),
+        ("broadcasts", (cell.broadcasts.into(), Unit::Count)),
+        ("every", milliseconds(cell.every)),
+        ("start", milliseconds(cell.start)),
+        ("horizon", milliseconds(cell.horizon)),
+        ("round", milliseconds(cell.round)),
+    ];
     let uplink = cell
         .uplink
-        .map(|rate| (rate / 1e6, Unit::MegabytesPerSecond));
-    for (name, quantity) in [
-        ("latency", Some(milliseconds(cell.latency.mean))),
-        ("loss", Some(percent(cell.loss))),
-        ("immune", Some(percent(cell.immune))),
-        ("immune-hubs", Some(percent(cell.immune_hubs))),
-        ("uplink", uplink),
-        ("payload", Some((cell.payload.into(), Unit::Bytes))),
-        ("broadcasts", Some((cell.broadcasts.into(), Unit::Count))),
-        ("every", Some(milliseconds(cell.every))),
-        ("start", Some(milliseconds(cell.start))),
-        ("idle", cell.idle.map(milliseconds)),
-        ("horizon", Some(milliseconds(cell.horizon))),
-        ("round", Some(milliseconds(cell.round))),
-    ] {
-        numbers.extend(quantity.map(|quantity| Number {
+        .map(|rate| ("uplink", (rate / 1e6, Unit::MegabytesPerSecond)));
+    let idle = cell.idle.map(|time| ("idle", milliseconds(time)));
+    for (name, quantity) in conditions.into_iter().chain(uplink).chain(idle) {
+        numbers.push(Number {
             is_default: !cell.sets(name),
             ..Number::new(name, quantity)
-        }));
+        });
     }
 
     let ParsedSpec { entry, settings } = cell.parsed_strategy();

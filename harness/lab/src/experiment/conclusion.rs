@@ -65,15 +65,10 @@ pub fn of_cells(cells: &[CellResult]) -> Option<String> {
     }
 
     // A strategy that never met a fault would win a ranking without tolerating that fault.
-    let mut reasons = cells
-        .iter()
-        .flat_map(|cell| &cell.ineffective)
-        .map(|condition| condition.reason);
-    let summary = if reasons
-        .any(|reason| matches!(reason, Reason::FaultsMissed | Reason::SomeFaultsMissed))
-    {
-        summarize(cells)?
-            + " A row in which a fault had no effect does not show that its strategy tolerates the fault."
+    let missed = [Reason::FaultsMissed, Reason::SomeFaultsMissed];
+    let mut conditions = cells.iter().flat_map(|cell| &cell.ineffective);
+    let summary = if conditions.any(|condition| missed.contains(&condition.reason)) {
+        summarize(cells)? + " Where a fault had no effect, this does not show that it is tolerated."
     } else {
         recommend(cells).or_else(|| summarize(cells))?
     };

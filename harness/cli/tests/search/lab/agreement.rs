@@ -125,7 +125,7 @@ fn run_test(strategy: &str, schedule: &str, seed: Seed) -> (f64, f64) {
             options.topology = Some(TopologyChoice::Shape(Shape::Grid));
             options.latency = Some(LATENCY);
             options.time_limit = Some(EVERY * (VALUES - 1) + Duration::from_millis(1));
-            // The longest gap between operations, which is twice the mean, shapes the random faults.
+            // Random faults depend on the longest gap between operations, twice the mean.
             options.rate = Some(Rate::PerSecond(2.0 / EVERY.as_secs_f64()));
             // A client that waits for a paused node must not delay the other broadcasts.
             options.concurrency = Some(Concurrency::PerNode(VALUES as usize / 2));
@@ -146,10 +146,8 @@ fn measure_in_tests(strategy: &str, schedule: &str, runs: u64) -> Share {
     let acknowledged: f64 = counts.iter().map(|(_, acknowledged)| acknowledged).sum();
     let mean = reached / acknowledged;
 
-    let squares = counts
-        .iter()
-        .map(|(reached, all)| (reached - mean * all).powi(2));
-    let variance = squares.sum::<f64>() / runs as f64;
+    let residuals = counts.iter().map(|(reached, all)| reached - mean * all);
+    let variance = residuals.map(|residual| residual * residual).sum::<f64>() / runs as f64;
     Share {
         mean,
         deviation: variance.sqrt() / (acknowledged / runs as f64),
@@ -167,12 +165,6 @@ fn assert_agreement(strategies: &[&str], schedules: impl Iterator<Item = String>
             // Take the larger deviation, because either side may have missed a rare outcome.
             let deviation = lab.deviation.max(test.deviation);
             let standard_error = deviation * (1.0 / runs as f64 + 1.0 / trials as f64).sqrt();
-            println!(
-                "DBG {strategy} {schedule:?} {:.3} {:.3} z={:.1}",
-                lab.mean,
-                test.mean,
-                (lab.mean - test.mean) / standard_error
-            );
             if (lab.mean - test.mean).abs() > MAX_STANDARD_ERRORS * standard_error + 1e-6 {
                 disagreements.push(format!(
                     "{strategy}\nlab: {lab:?}\ntest: {test:?}\n{schedule}"
@@ -229,14 +221,5 @@ fn nightly_all_faults_agree() {
     let schedules = kinds()
         .flat_map(|kind| [fixed(kind), repeating(kind), random(kind)])
         .chain(others.map(str::to_owned));
-    let schedules = schedules
-        .collect::<Vec<_>>()
-        .into_iter()
-        .skip(std::env::var("SKIP").unwrap().parse().unwrap())
-        .rev();
-    assert_agreement(
-        &strategies,
-        schedules,
-        std::env::var("RUNS").unwrap().parse().unwrap(),
-    );
+    assert_agreement(&strategies, schedules, 100);
 }
