@@ -212,7 +212,8 @@ fn nightly_all_faults_agree() {
         "bloom",
     ];
     let others = [
-        "[[fault]]\nkind = 'kill'\ntargets = 'n1'\nat = '650ms'\nforever = true\n",
+        // The kill is at the start, because the lab then gives the values to the other nodes.
+        "[network]\nloss = '10%'\n[[fault]]\nkind = 'kill'\ntargets = 'n0'\nforever = true\n",
         "[[fault]]\nkind = 'restart'\ntargets = 'one'\nat = '650ms'\nwipe = true\n",
         "[random]\nkinds = ['partition', 'kill', 'pause', 'slow']\ninterval = '500ms'\n",
         "[random]\nkinds = ['kill']\ninterval = '500ms'\nat = '1s'\nuntil = '2s'\n",
