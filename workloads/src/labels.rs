@@ -104,6 +104,13 @@ impl Labels {
     }
 }
 
+/// Returns the `id` of a labeled value, which is given as JSON.
+#[must_use]
+pub fn id_of(value: &str) -> Option<u64> {
+    let fields: serde_json::Value = serde_json::from_str(value).ok()?;
+    fields.get("id")?.as_u64()
+}
+
 /// Returns the node ids in the `audience` of a labeled value, which is given as canonical JSON.
 #[must_use]
 pub fn audience_of(value: &str) -> Option<Vec<String>> {

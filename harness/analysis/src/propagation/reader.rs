@@ -202,6 +202,8 @@ struct PropagationReader<'a> {
     /// The sender of that message, if it is a node or service and the body is well formed.
     last_sender: Option<u32>,
     last_body: Vec<u8>,
+    /// `true` once a reply has contained a value that its recipient lacked.
+    replies_deliver: bool,
     defects: Defects,
 }
 
@@ -227,6 +229,7 @@ impl<'a> PropagationReader<'a> {
             parsed_values: Vec::new(),
             last_sender: None,
             last_body: Vec::new(),
+            replies_deliver: false,
             defects: Defects::default(),
         }
     }
@@ -274,6 +277,20 @@ impl<'a> PropagationReader<'a> {
         self.last_sender = is_well_formed.then_some(src);
         body.clone_into(&mut self.last_body);
         is_well_formed
+    }
+
+    /// Returns `true` if the message that was parsed last only acknowledges its values to `dest`.
+    /// That is assumed of the replies of a program until one of them has a value that is new.
+    fn is_acknowledgment(&mut self, dest: usize) -> bool {
+        if !self.carriers.as_ref().is_some_and(Carriers::saw_reply) {
+            return false;
+        }
+        let mut values = self.parsed_values.iter();
+        self.replies_deliver |=
+            values.any(|&value| self.arrivals.first_arrival(value, dest).is_none());
+
+        // After a restart, a reply may bring back a value that the node has lost.
+        !self.replies_deliver && self.endpoints.incarnations[dest].len() <= 1
     }
 
     /// Returns `true` if the analysis serves a verdict, and not a query for particular values. For
@@ -367,6 +384,9 @@ impl Observer for PropagationReader<'_> {
         let src = self.endpoints.index_of(&message.src);
         if let Some(src) = src {
             self.defects.malformed_bodies += u64::from(!self.parse_peer_message(src, dest, body));
+            if self.is_acknowledgment(dest as usize) {
+                return None;
+            }
         } else {
             self.parsed_values.clear();
             self.last_sender = None;

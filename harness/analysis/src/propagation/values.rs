@@ -3,6 +3,7 @@
 use rustc_hash::FxHashMap;
 use serde_json::value::RawValue;
 use swelkie_checkers::{History, Nanos, Outcome, Value, ValueId, canonical};
+use swelkie_workloads::labels;
 
 /// The timing and outcome of the attempts to add a value.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +23,8 @@ pub struct AddedValues {
     integers: Vec<ValueId>,
     /// The ids of all other values, by canonical JSON text.
     others: FxHashMap<String, ValueId>,
+    /// The ids of the labeled values, by the number in their field `id`.
+    labeled: FxHashMap<u64, ValueId>,
 }
 
 impl AddedValues {
@@ -36,6 +39,7 @@ impl AddedValues {
             adds: vec![None; history.values.len()],
             integers: Vec::new(),
             others: FxHashMap::default(),
+            labeled: FxHashMap::default(),
         };
         for operation in &history.operations {
             let Value::Interned(id) = operation.input else {
@@ -76,6 +80,9 @@ impl AddedValues {
             }
             _ => {
                 self.others.insert(text.to_owned(), id);
+                if let Some(number) = labels::id_of(text) {
+                    self.labeled.insert(number, id);
+                }
             }
         }
     }
@@ -99,8 +106,23 @@ impl AddedValues {
         !self.others.is_empty()
     }
 
+    /// Returns `true` if the values are objects with labels.
+    pub(super) fn are_labeled(&self) -> bool {
+        !self.labeled.is_empty()
+    }
+
+    /// Returns the id of the value for which `number` stands in a message between nodes: that
+    /// integer, or the labeled value that has it as its `id`.
+    pub(super) fn find_number(&self, number: u64) -> Option<ValueId> {
+        if self.are_labeled() {
+            self.labeled.get(&number).copied()
+        } else {
+            self.find_integer(number)
+        }
+    }
+
     /// Returns the id of an integer value.
-    pub(super) fn find_integer(&self, integer: u64) -> Option<ValueId> {
+    fn find_integer(&self, integer: u64) -> Option<ValueId> {
         if integer < Self::SMALL {
             let id = self.integers.get(integer as usize).copied();
             return id.filter(|&id| id != Self::NONE);

@@ -101,6 +101,11 @@ impl Fields {
         known.unwrap_or(self.message_types.len() - 1) as MessageType
     }
 
+    /// Returns `true` if the name of `message_type` marks a reply, as in `gossip_ok`.
+    pub(super) fn is_reply(&self, message_type: MessageType) -> bool {
+        self.message_types[message_type as usize].0.ends_with("_ok")
+    }
+
     /// Formats a field as `gossip.messages[]`. Returns `None` if the field has not occurred, which
     /// is possible if a stored journal has been damaged.
     pub(super) fn label(&self, field: Field) -> Option<String> {

@@ -16,6 +16,10 @@
 //! `type`, `msg_id`, `in_reply_to`, `id`, `offset`, `src`, `dest`, `time`, `timestamp` and `ts`
 //! are skipped.
 //!
+//! A [labeled value](swelkie_workloads::labels) is recognized by the number in its field `id`, so
+//! that key is not skipped in a run with labels. It then makes no difference whether a node sends
+//! the object, as in `sync.seen[].id`, or sends the number and the labels separately.
+//!
 //! A field is a *carrier* of values if all of these hold:
 //!
 //! 1. It never held a value that its sender could not yet have received, either from a client or
@@ -28,8 +32,8 @@
 //!
 //! Rules 2 and 3 are heuristics. The inference is *ambiguous* if it has relied on them.
 //!
-//! The inference has two limits. An acknowledgment that repeats values counts as a carrier, and
-//! values embedded in longer strings are not found.
+//! An acknowledgment that repeats values counts as a carrier, and is left out by the main pass.
+//! Values that are embedded in longer strings are not found.
 
 mod digests;
 mod fields;
@@ -347,6 +351,11 @@ impl Carriers {
             }
         }
         is_well_formed
+    }
+
+    /// Returns `true` if the body that was last passed to [`Carriers::extract`] is a reply.
+    pub(super) fn saw_reply(&self) -> bool {
+        self.fields.is_reply(self.candidates.message_type)
     }
 
     /// Returns the carriers' names, such as `gossip.messages[]`.

@@ -13,11 +13,10 @@ use super::fields::{ENTRIES, Field, Fields, KeyPath, MessageType, NUMERIC_KEYS};
 use crate::propagation::endpoints::EndpointKind;
 use crate::propagation::values::{AddedValues, plain_integer};
 
-/// The keys whose contents are skipped.
-const SKIPPED: [&str; 9] = [
+/// The keys whose contents are skipped. So is `id`, unless it names a labeled value.
+const SKIPPED: [&str; 8] = [
     "msg_id",
     "in_reply_to",
-    "id",
     "offset",
     "src",
     "dest",
@@ -37,7 +36,7 @@ pub(super) struct Scalar {
 /// The scalars of one message.
 #[derive(Default)]
 pub(super) struct Candidates {
-    message_type: MessageType,
+    pub message_type: MessageType,
     scalars: Vec<Scalar>,
 }
 
@@ -163,7 +162,7 @@ impl<'de> Visitor<'de> for Scanner<'_, 'de> {
     }
 
     fn visit_u64<E>(mut self, value: u64) -> Result<(), E> {
-        let value_id = self.added.find_integer(value);
+        let value_id = self.added.find_number(value);
         self.push(value_id);
         Ok(())
     }
@@ -187,7 +186,7 @@ impl<'de> Visitor<'de> for Scanner<'_, 'de> {
     }
 
     fn visit_str<E>(mut self, value: &str) -> Result<(), E> {
-        match plain_integer(value.as_bytes()).and_then(|integer| self.added.find_integer(integer)) {
+        match plain_integer(value.as_bytes()).and_then(|integer| self.added.find_number(integer)) {
             Some(value_id) => self.push(Some(value_id)),
             None => self.push_json(value),
         }
@@ -206,12 +205,12 @@ impl<'de> Visitor<'de> for Scanner<'_, 'de> {
                 // Some programs send a type that is not a string.
                 let json: &RawValue = map.next_value()?;
                 *self.message_type = serde_json::from_str(json.get()).ok().map(|Str(name)| name);
-            } else if SKIPPED.contains(&&*key) {
+            } else if SKIPPED.contains(&&*key) || (key == "id" && !self.added.are_labeled()) {
                 map.next_value::<IgnoredAny>()?;
             } else {
                 // The key itself may be a value, as in a set that is encoded as `{"3":{}}`.
                 if let Some(integer) = plain_integer(key.as_bytes()) {
-                    let value_id = self.added.find_integer(integer);
+                    let value_id = self.added.find_number(integer);
                     self.below(NUMERIC_KEYS).push(value_id);
                 }
                 map.next_value_seed(self.below(&key))?;

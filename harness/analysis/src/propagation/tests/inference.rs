@@ -13,6 +13,11 @@ fn carriers(run: &Run) -> Vec<String> {
 
 /// Returns a run in which n0 receives the values 0 to 9, and forwards each to n1 as `body(value)`.
 fn forwarding(body: impl Fn(u64) -> String) -> Run {
+    forwarding_as(|value| value.to_string(), body)
+}
+
+/// Like [`forwarding`], but the clients send each value as `json(value)`.
+fn forwarding_as(json: impl Fn(u64) -> String, body: impl Fn(u64) -> String) -> Run {
     let mut events = String::new();
     for value in 0..10 {
         let time = 10 * (value + 1);
@@ -20,7 +25,8 @@ fn forwarding(body: impl Fn(u64) -> String) -> Run {
         let message = 2 * value + 1;
         let _ = writeln!(
             events,
-            "{time} send {request} c3 n0 {{\"type\":\"broadcast\",\"message\":{value}}}"
+            "{time} send {request} c3 n0 {{\"type\":\"broadcast\",\"message\":{}}}",
+            json(value)
         );
         let _ = writeln!(events, "{time} deliver {request}");
         let _ = writeln!(events, "{time} send {message} n0 n1 {}", body(value));
@@ -28,8 +34,38 @@ fn forwarding(body: impl Fn(u64) -> String) -> Run {
     }
     let run = Run::new(3, &events).external();
     (0..10).fold(run, |run, value| {
-        run.with_add(0, &value.to_string(), 10 * (value + 1))
+        run.with_add(0, &json(value), 10 * (value + 1))
     })
+}
+
+#[test]
+fn finds_labeled_values_in_any_spelling() {
+    let fill = |template: &str, id: u64| template.replace('\'', "\"").replace('E', &id.to_string());
+    let labeled = |id| {
+        fill(
+            "{'audience':['n0','n1'],'id':E,'priority':'bulk','sensitivity':2}",
+            id,
+        )
+    };
+
+    for (template, carrier) in [
+        (
+            "{'type':'x','v':{'audience':['n0','n1'],'id':E,'priority':'bulk','sensitivity':2}}",
+            "x.v.id",
+        ),
+        (
+            "{'type':'x','v':[{ 'sensitivity': 2, 'priority': 'bulk', 'id': E }]}",
+            "x.v[].id",
+        ),
+        ("{'type':'x','id':E,'priority':'bulk','msg_id':E}", "x.id"),
+        ("{'type':'x','bulk':[E],'urgent':[]}", "x.bulk[]"),
+        ("{'type':'x','set':{'E':'bulk'}}", "x.set{}"),
+    ] {
+        let run = forwarding_as(labeled, |id| fill(template, id));
+        assert_eq!(carriers(&run), [carrier], "{template}");
+        let arrivals = run.first_arrivals(&labeled(7));
+        assert_eq!(arrivals, [Some(80), Some(85), None], "{template}");
+    }
 }
 
 #[test]

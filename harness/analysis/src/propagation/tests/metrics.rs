@@ -122,6 +122,27 @@ fn counts_redundant_deliveries() {
 }
 
 #[test]
+fn reply_of_a_program_is_redundant_only_if_replies_deliver_values() {
+    // n1 gets the value in a message of the given type, and then repeats it in a reply.
+    for (kind, redundant) in [("gossip", 0.0), ("pull_ok", 1.0)] {
+        let events = format!(
+            r#"
+            10 send 1 c3 n0 {{"type":"broadcast","message":17,"msg_id":1}}
+            10 deliver 1
+            11 send 2 n0 n1 {{"type":"{kind}","values":[17]}}
+            20 deliver 2
+            21 send 3 n1 n0 {{"type":"{}_ok","values":[17]}}
+            30 deliver 3
+            "#,
+            kind.trim_end_matches("_ok")
+        );
+        let run = Run::new(2, &events).external().with_add(0, "17", 10);
+        assert_eq!(run.first_arrivals("17"), [Some(10), Some(20)]);
+        assert_eq!(metric(&metrics(&run), "redundant-deliveries"), redundant);
+    }
+}
+
+#[test]
 fn batches_deliver_values_but_acks_do_not() {
     let run = Run::new(
         3,
