@@ -23,7 +23,8 @@ const STOPS: [u32; 2] = [0, 50_000];
 
 fn test(options: &str, node: &[String]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_swelkie"));
-    let line = format!("test -w echo --latency 10 --seed 7 --no-store {options} --bin");
+    let line =
+        format!("test -w echo --latency 10 --seed 7 --no-store --no-messages {options} --bin");
     command
         .args(line.split(' '))
         .arg(&node[0])

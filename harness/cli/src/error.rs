@@ -39,16 +39,15 @@ pub(crate) fn exit_status(error: &anyhow::Error) -> ExitStatus {
         None => {}
     }
 
-    let is_usage = error.chain().any(|cause| {
-        cause.is::<UserError>()
-            || cause.is::<UsageError>()
-            || matches!(cause.downcast_ref(), Some(RunError::Usage(_)))
-    });
-    if is_usage {
-        ExitStatus::Usage
-    } else {
-        ExitStatus::Internal
+    for cause in error.chain() {
+        if cause.is::<UserError>() || cause.is::<UsageError>() {
+            return ExitStatus::Usage;
+        }
+        if let Some(error) = cause.downcast_ref::<RunError>() {
+            return error.exit_status();
+        }
     }
+    ExitStatus::Internal
 }
 
 /// If `error` says that this platform cannot simulate programs, rebuilds the commands that it

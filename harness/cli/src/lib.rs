@@ -74,6 +74,7 @@ use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use swelkie::internal::BuildWatch;
 use swelkie::{ExitStatus, Harness, Registry};
 use swelkie_spec::Key;
 
@@ -268,6 +269,7 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
         program: arguments[0].clone(),
         node_program: std::env::current_exe().ok(),
         interrupt: Some(&signals::INTERRUPT),
+        build: BuildWatch::enabled(),
         ..Harness::new(registry)
     };
     let result = dispatch(cli.command, &harness);

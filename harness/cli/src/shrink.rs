@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use swelkie::search::{self, SearchOptions, ShrinkError};
-use swelkie::{ExitStatus, Harness};
+use swelkie::{ExitStatus, Harness, RunError};
 use swelkie_report::summary::safe;
 use swelkie_spec::parse;
 use swelkie_store::archive::Archive;
@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &ShrinkArguments, harness: &Harness) -> Result<Exit
         budget: arguments.budget,
         jobs: arguments.jobs,
     };
-    shrink(&arguments.selection.open()?, &options, harness)
+    keep_failure(shrink(&arguments.selection.open()?, &options, harness))
 }
 
 /// Shrinks a run that has just been shown. Returns `status` unless shrinking is interrupted.
@@ -64,9 +64,21 @@ pub(crate) fn shrink_after_run(
 ) -> Result<ExitStatus> {
     print("\n")?;
     let options = SearchOptions { budget: None, jobs };
-    match shrink(&runs::open_run(directory)?, &options, harness)? {
+    match keep_failure(shrink(&runs::open_run(directory)?, &options, harness))? {
         interrupted @ ExitStatus::Interrupted { .. } => Ok(interrupted),
         _ => Ok(status),
+    }
+}
+
+/// Reports a change of the program, which ends the shrinking, with the status of the run that has
+/// failed before.
+fn keep_failure(result: Result<ExitStatus>) -> Result<ExitStatus> {
+    match result {
+        Err(error) if matches!(error.downcast_ref(), Some(RunError::ProgramChanged(_))) => {
+            terminal::print_error(&error.to_string());
+            Ok(ExitStatus::Failure)
+        }
+        result => result,
     }
 }
 

@@ -294,6 +294,14 @@ pub enum UsageError {
         other: String,
     },
 
+    /// A limit is on a metric that is measured from the messages, which are not to be recorded.
+    #[error(
+        "the limit `{0}` needs the messages, which --no-messages does not record\n\
+         help: omit --no-messages"
+    )]
+    #[doc(hidden)]
+    LimitNeedsMessages(String),
+
     /// A profile was requested for a simulation.
     #[error(
         "--trace flame cannot be used with --sim: computation takes no virtual time\n\
@@ -377,6 +385,7 @@ impl UsageError {
             }
             Self::ProcessOnlyNode(_) | Self::NoNodeProgram(_) => &[Key::Sim, Key::Builtin],
             Self::LimitNeedsReads { .. } => &[Key::Assert, Key::RecoveryFixed],
+            Self::LimitNeedsMessages(_) => &[Key::Assert, Key::NoMessages],
             Self::TraceInSimulation => &[Key::Trace, Key::Sim],
             Self::TraceWithoutStore => &[Key::Trace, Key::NoStore],
             Self::RetentionInHunt => &[Key::NoStore, Key::Keep],

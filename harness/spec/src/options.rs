@@ -420,13 +420,13 @@ options! {
     #[default = "store"]
     Store("store") => store: PathBuf = PATH;
 
-    /// Write nothing to disk
+    /// Keep no files: record the run in a temporary directory, and delete that afterward
     NoStore("no-store") => no_store: bool = SWITCH;
 
     /// Do not write report.html; `swelkie report` can write it later
     NoReport("no-report") => no_report: bool = SWITCH;
 
-    /// Do not record messages
+    /// Do not record messages. This saves time, but the run has no `propagation` metrics
     NoMessages("no-messages") => no_messages: bool = SWITCH;
 
     /// Profile the `tracing` spans of Rust nodes: flame (flame.svg)

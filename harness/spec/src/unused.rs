@@ -116,7 +116,7 @@ impl RunSpec {
             }
             Key::NemesisInterval => (!self.nemesis().is_empty(), "--nemesis names no faults"),
             Key::CheckerTimeout => (self.has_own_checks(), "there is no --checker or --model"),
-            Key::Store => (!self.no_store(), "--no-store writes nothing"),
+            Key::Store => (!self.no_store(), "--no-store keeps no files"),
             _ => return None,
         };
         (!has_effect).then_some(reason)

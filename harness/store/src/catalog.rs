@@ -91,6 +91,13 @@ pub fn metric_catalog(workload: &dyn Workload) -> MetricCatalog {
     catalog
 }
 
+/// Returns `true` if the metric with this `name` is measured by following values through the
+/// recorded messages.
+#[must_use]
+pub fn is_propagation_metric(name: &str) -> bool {
+    name.split('.').nth(1) == Some("propagation")
+}
+
 /// Adds the metrics that are derived from the paths that values took through the cluster.
 fn add_propagation_metrics(catalog: &mut MetricCatalog, workload: &str) {
     let prefix = format!("{workload}.propagation");

@@ -30,7 +30,8 @@ mod tree;
 mod warning;
 
 pub use catalog::{
-    BYTES_PER_OPERATION, KeyMetric, MESSAGES_PER_OPERATION, NEVER_ANSWERING, metric_catalog,
+    BYTES_PER_OPERATION, KeyMetric, MESSAGES_PER_OPERATION, NEVER_ANSWERING, is_propagation_metric,
+    metric_catalog,
 };
 pub use exit_status::ExitStatus;
 pub use run::{RunError, Watcher};

@@ -2,6 +2,7 @@
 //! failure ([`RunError`]).
 
 use std::io;
+use std::path::PathBuf;
 
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
@@ -46,6 +47,10 @@ pub enum RunError {
     /// The harness failed, for example because the disk is full.
     #[error("swelkie failed: {0}")]
     Failed(io::Error),
+    /// A program has changed since an earlier run of the same command, so the run was discarded.
+    #[error("{} has changed since the first run; start again to test the new version", .0.display())]
+    #[doc(hidden)]
+    ProgramChanged(PathBuf),
 }
 
 impl RunError {
@@ -55,6 +60,7 @@ impl RunError {
         match self {
             RunError::Usage(_) => ExitStatus::Usage,
             RunError::Failed(_) => ExitStatus::Internal,
+            RunError::ProgramChanged(_) => ExitStatus::Inconclusive,
         }
     }
 }

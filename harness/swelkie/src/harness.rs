@@ -9,6 +9,7 @@ use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
 use swelkie_spec::{Faults, Key, RunSpec, Variable};
 
+use crate::build_watch::BuildWatch;
 use crate::environment::Environment;
 use crate::inputs::StoredInputs;
 use crate::interrupt::Interrupt;
@@ -44,6 +45,9 @@ pub struct Harness {
     /// after receiving one.
     #[doc(hidden)]
     pub interrupt: Option<&'static Interrupt>,
+    /// The versions of the programs that the runs so far have tested.
+    #[doc(hidden)]
+    pub build: BuildWatch,
 }
 
 impl Default for Harness {
@@ -57,6 +61,7 @@ impl Default for Harness {
             log_syscalls: false,
             max_operations: EngineOptions::default().max_operations,
             interrupt: None,
+            build: BuildWatch::default(),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crc32fast::Hasher;
-use swelkie_drivers::programs::{NodeCommand, NodeSettings};
+use swelkie_drivers::programs::NodeCommand;
 use swelkie_drivers::traced;
 use swelkie_spec::Keep;
 use swelkie_store::report::HostInputs;
@@ -26,7 +26,7 @@ pub(crate) fn description() -> String {
 /// programs.
 pub(crate) fn inputs(resolved: &Resolved) -> Option<HostInputs> {
     let spec = &resolved.spec;
-    let (true, Nodes::Processes(nodes)) = (spec.sim(), &resolved.nodes) else {
+    let (true, Nodes::Processes(_)) = (spec.sim(), &resolved.nodes) else {
         return None;
     };
 
@@ -39,7 +39,7 @@ pub(crate) fn inputs(resolved: &Resolved) -> Option<HostInputs> {
     // a search, are never compared with a replay.
     let mut files = BTreeMap::new();
     if !spec.no_store() && spec.keep() != Keep::None {
-        for path in input_paths(resolved, nodes) {
+        for path in input_paths(resolved) {
             if let Ok(digest) = digest(&path) {
                 files.insert(path.to_string_lossy().into_owned(), digest);
             }
@@ -57,15 +57,9 @@ pub(crate) fn inputs(resolved: &Resolved) -> Option<HostInputs> {
 }
 
 /// Returns the programs, the files that their arguments name, and the initial data.
-fn input_paths(resolved: &Resolved, nodes: &[NodeSettings]) -> BTreeSet<PathBuf> {
-    let commands = nodes
-        .iter()
-        .map(|node| &node.command)
-        .chain(resolved.adapters.values())
-        .chain(&resolved.client);
-
+fn input_paths(resolved: &Resolved) -> BTreeSet<PathBuf> {
     let mut paths = BTreeSet::new();
-    for command in commands {
+    for command in resolved.commands() {
         paths.extend(command.initial_data.clone());
 
         for file in named_files(command) {
@@ -92,7 +86,7 @@ pub(crate) fn named_files(command: &NodeCommand) -> impl Iterator<Item = &Path> 
 
 /// Returns a digest of the contents of a file, or of the names and contents below a directory.
 ///
-/// The digest only explains differences, so a fast checksum is good enough.
+/// The digest only has to notice edits, so a fast checksum is good enough.
 pub(crate) fn digest(path: &Path) -> io::Result<String> {
     let mut hasher = Hasher::new();
     hash_tree(&path.canonicalize()?, &mut hasher)?;

@@ -88,6 +88,7 @@
 
 #![forbid(unsafe_code)]
 
+mod build_watch;
 mod dropped;
 mod environment;
 pub mod faults;
@@ -142,6 +143,7 @@ pub use swelkie_nodes::{self as nodes, Registry, strategy};
 /// Helpers of the command line. Like the other hidden modules, they are not part of the public API.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::build_watch::BuildWatch;
     pub use crate::dropped::dropped_variables;
     pub use crate::environment::Environment;
     pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};

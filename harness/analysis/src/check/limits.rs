@@ -6,7 +6,7 @@ use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::{Anomaly, History, Metric, StaleRead, Validity, Verdict};
 use swelkie_engine::FinishedRun;
 use swelkie_protocol::text::short;
-use swelkie_store::KeyMetric;
+use swelkie_store::{KeyMetric, is_propagation_metric};
 
 use super::{JournalAnalysis, circumstances};
 
@@ -38,7 +38,7 @@ pub(super) fn check(
 
     let history = &run.history;
     let propagation = journal.propagation.as_ref();
-    let is_upper_bound = assertion.name().contains(".propagation.")
+    let is_upper_bound = is_propagation_metric(assertion.name())
         && propagation.is_some_and(|paths| paths.source().upper_bounds);
     if is_upper_bound {
         return Err(assertion.undecided(

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use clap::Args;
 use swelkie::search::{
-    DRAWN_OPTIONS, Event, Hunt, HuntError, HuntOptions, HuntReport, Observer, SearchOptions,
+    DRAWN_OPTIONS, Event, Hunt, HuntOptions, HuntReport, Observer, SearchOptions,
     create_hunt_directory,
 };
 use swelkie::shards::{HuntShard, ShardResults};
@@ -25,7 +25,6 @@ use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;
-use crate::error::usage_error;
 use crate::flags::{STRESS_COUNT, TestFlags, hide_defaults, list_only};
 use crate::progress::hunt_opening_line;
 use crate::reporter::Reporter;
@@ -326,21 +325,8 @@ pub(crate) fn publish(
         warn_about_page(spec.store(), &error);
     }
 
-    if let Some(error) = error_of(report) {
-        return Err(error);
+    if let Some(error) = &report.error {
+        terminal::print_error(&error.reason);
     }
     Ok(results.exit_status)
-}
-
-/// Returns the error that ended the search or the shrinking.
-fn error_of(report: &HuntReport) -> Option<anyhow::Error> {
-    let HuntError {
-        reason,
-        exit_status,
-    } = report.error.as_ref()?;
-    let error = anyhow!("{reason}");
-    Some(match exit_status {
-        ExitStatus::Usage => usage_error(error),
-        _ => error,
-    })
 }

@@ -281,6 +281,7 @@ impl Program for NodeProgram {
         seed: Seed,
         stop: &AtomicBool,
     ) -> Result<Option<ProgramRun>, ProgramError> {
+        self.harness.build.check()?;
         let mut spec = self.conditions(value, cell).map_err(RunError::from)?;
         spec.seed = Some(seed);
         let nodes = spec.nodes();

@@ -13,7 +13,7 @@ fn simulate(workload: &str, node: &str, flags: &str) -> Output {
     let script = nodes_directory().join("transactions.py");
     let node = node.replace("SCRIPT", &quote(script));
     let line = format!(
-        "test -w {workload} --sim --run-to-end --no-store --seed 1 --time-limit 5 --rate 100 --concurrency 12 --latency 3 {flags} {node}"
+        "test -w {workload} --sim --run-to-end --no-store --no-messages --seed 1 --time-limit 5 --rate 100 --concurrency 12 --latency 3 {flags} {node}"
     );
     program()
         .args(split_words(&line))

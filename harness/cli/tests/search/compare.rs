@@ -630,8 +630,11 @@ fn latency_that_reads_cannot_measure_is_that_of_the_messages() {
         ("--time-limit 1 --rate 40 --latency 3000", 3000.0),
     ] {
         assert_eq!(median(options), Some(latency), "{options}");
-        // A run that is not stored has no journal of its messages.
-        assert_eq!(median(&format!("{options} --no-store")), None, "{options}");
+        assert_eq!(
+            median(&format!("{options} --no-messages")),
+            None,
+            "{options}"
+        );
     }
 }
 

@@ -246,7 +246,7 @@ fn every_strategy_tolerates_the_faults_that_its_label_names() {
             };
             let run = project.run(&format!(
                 "test -w broadcast --builtin {name} --sim --nemesis {nemesis} --nemesis-interval 1 \
-                 --time-limit 5 --latency 10 --seed 1 --stress-count 2 --no-store"
+                 --time-limit 5 --latency 10 --seed 1 --stress-count 2 --no-store --no-messages"
             ));
             assert_eq!(run.status, 0, "{name} is said to tolerate {fault}\n{run}");
             checked += 1;

@@ -40,12 +40,8 @@ impl NodeFiles {
         let node_dir = nodes_dir.join(&file_name);
 
         let log_path = nodes_dir.join(format!("{file_name}.stderr.log"));
-        let stderr = if settings.temporary {
-            StderrLog::in_memory()
-        } else {
-            StderrLog::create(log_path.clone())
-                .map_err(|error| Error::with_path("failed to create", &log_path, error))?
-        };
+        let stderr = StderrLog::create(log_path.clone())
+            .map_err(|error| Error::with_path("failed to create", &log_path, error))?;
 
         let stacks = nodes_dir.join(format!("{file_name}.stacks.txt"));
         Ok(NodeFiles {

@@ -66,7 +66,7 @@ pub struct ProgramSettings {
     /// The run directory. The driver creates `nodes/<name>.stderr.log`, `nodes/<name>/data` and an
     /// empty `shared` directory in it.
     pub run_dir: PathBuf,
-    /// `true` if the run directory is discarded after the run. The nodes' stderr is then not logged.
+    /// `true` if the run directory is discarded after the run, so that no report may refer to it.
     pub temporary: bool,
     /// If this run repeats an earlier one, the path at which that run's traced programs saw their
     /// run directory.

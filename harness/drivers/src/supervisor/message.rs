@@ -64,8 +64,6 @@ pub(crate) struct SandboxSettings {
     pub earlier_path: Option<PathBuf>,
     /// The seed of the run.
     pub seed: u64,
-    /// `true` if the run directory is removed after the run.
-    pub is_temporary: bool,
     /// `true` to give each node its own `/run` and `/dev/shm`.
     pub separates_nodes: bool,
 }

@@ -214,7 +214,7 @@ impl Drop for Sandbox {
                 // the run.
                 std::mem::forget(stand_in);
             }
-        } else if !self.settings.is_temporary {
+        } else {
             stand_in.return_directories();
         }
     }

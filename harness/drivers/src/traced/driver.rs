@@ -67,7 +67,6 @@ impl<'a> Driver<'a> {
             run_dir: run_dir.to_owned(),
             earlier_path: settings.earlier_run_dir.clone(),
             seed: settings.seed.0,
-            is_temporary: settings.temporary,
             separates_nodes: !settings.host_network,
         };
         let supervisor = Supervisor::start(Some(sandbox))

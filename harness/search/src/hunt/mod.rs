@@ -457,7 +457,7 @@ pub struct HuntOutcome {
 pub struct HuntError {
     /// The error message.
     pub reason: String,
-    /// [`ExitStatus::Usage`], or [`ExitStatus::Internal`] for a failure of the harness.
+    /// The [exit status](RunError::exit_status) of the error.
     pub exit_status: ExitStatus,
 }
 

@@ -2,7 +2,7 @@
 
 use swelkie_checkers::assertion::Assertion;
 use swelkie_spec::{Key, RunSpec, UsageError};
-use swelkie_store::metric_catalog;
+use swelkie_store::{is_propagation_metric, metric_catalog};
 use swelkie_workloads::Workload;
 
 /// Parses the assertions, and checks that `workload` has their metrics and that one run can
@@ -17,6 +17,9 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
         assertion
             .verify(&catalog)
             .map_err(|error| UsageError::invalid(Key::Assert, error))?;
+        if spec.no_messages() && is_propagation_metric(assertion.name()) {
+            return Err(UsageError::LimitNeedsMessages(assertion.to_string()));
+        }
         assertions.push(assertion);
     }
 

@@ -225,6 +225,19 @@ impl Plan {
 }
 
 impl Resolved {
+    /// Iterates over the commands of the nodes, the adapters and the client program.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &NodeCommand> {
+        let nodes = match &self.nodes {
+            Nodes::Processes(nodes) => nodes.as_slice(),
+            Nodes::InProcess(_) => &[],
+        };
+        nodes
+            .iter()
+            .map(|node| &node.command)
+            .chain(self.adapters.values())
+            .chain(&self.client)
+    }
+
     pub(crate) fn latency(&self) -> Latency {
         latency(&self.faults.plan.network)
     }
@@ -403,14 +416,12 @@ fn journal_config(spec: &RunSpec) -> JournalConfig {
     /// Replies get this fraction of the journal's limit. By default, that is 32 MiB.
     const REPLY_LIMIT_DIVISOR: u64 = 32;
 
-    // A checker or model reads the records even if the run is not stored.
-    let has_records = !spec.no_store() || spec.has_own_checks();
     let logs_messages = spec.log_net_send() || spec.log_net_recv();
     // A run that keeps no records skips the event log, so that heavy logging does not slow it down.
     let may_keep_records = !spec.no_store() && spec.keep() != Keep::None;
     JournalConfig {
-        messages: (has_records && !spec.no_messages()) || logs_messages,
-        history: has_records,
+        messages: !spec.no_messages() || logs_messages,
+        history: true,
         events: may_keep_records || spec.log_stderr(),
         body_limit: spec.journal_limit(),
         // Keep every reply for the user's checker, which may look for it in the journal.

@@ -167,14 +167,9 @@ fn run_processes(
         });
     }
 
-    if let Some(directory) = recorder.store.directory() {
-        let settings = program_settings(resolved, processes, directory.to_owned())?;
-        return drive_processes(engine, resolved, &settings, recorder);
-    }
-    // Nodes need a working directory even if the run is not stored.
-    let scratch = swelkie_drivers::scratch::create()?;
-    let mut settings = program_settings(resolved, processes, scratch.path().to_owned())?;
-    settings.temporary = true;
+    let directory = recorder.store.directory();
+    let directory = directory.expect("a run of processes has a directory");
+    let settings = program_settings(resolved, processes, directory.to_owned())?;
     drive_processes(engine, resolved, &settings, recorder)
 }
 
@@ -190,6 +185,7 @@ fn program_settings(
     };
     Ok(ProgramSettings {
         trace,
+        temporary: spec.no_store(),
         inherited_variables: resolved.harness.environment.to_pairs(),
         explore: spec.explore(),
         host_network: spec.host_network(),

@@ -24,7 +24,7 @@ use crate::plan::{Nodes, Resolved};
 pub(super) struct RunFiles<'a> {
     pub store: Store,
     resolved: &'a Resolved,
-    /// The root of the store if the run is not stored, but a checker program needs its directory.
+    /// The root of the store if the run is not stored.
     _scratch: Option<Scratch>,
 }
 
@@ -39,8 +39,8 @@ impl<'a> RunFiles<'a> {
     ) -> io::Result<(RunFiles<'a>, Report)> {
         let spec = &resolved.spec;
 
-        // A checker or model reads the records from disk, even if the run is not to be stored.
-        let scratch = if spec.no_store() && spec.has_own_checks() {
+        // Record a run that is not stored like any other, because its checks read the records.
+        let scratch = if spec.no_store() {
             Some(swelkie_drivers::scratch::create()?)
         } else {
             None
@@ -86,6 +86,11 @@ impl<'a> RunFiles<'a> {
         warnings: &mut Vec<Warning>,
     ) -> io::Result<()> {
         let spec = &self.resolved.spec;
+        if spec.no_store() {
+            self.store = Store::disabled();
+            report.run.directory = None;
+            return Ok(());
+        }
         let is_kept = keeps(spec.keep(), report);
 
         // Discard the data directories of servers after a valid run, unless the user has passed
@@ -102,11 +107,7 @@ impl<'a> RunFiles<'a> {
 
         let is_evidence =
             self.resolved.leaves_evidence && report.exit_status == ExitStatus::Failure;
-        self.store
-            .finish((is_kept || is_evidence) && !spec.no_store())?;
-        if spec.no_store() {
-            self.store = Store::disabled();
-        }
+        self.store.finish(is_kept || is_evidence)?;
         // A write error is only a warning, because it does not affect the verdict.
         if let Err(error) = self.store.write_faults(schedule) {
             warnings.push(Warning::new(WarningKind::Storage, error.to_string()));
@@ -234,18 +235,13 @@ pub fn postpone_html(mut report: Report, harness: &Harness) {
     }
 }
 
-/// Creates the store of a run: on disk, buffered in memory, or disabled.
+/// Creates the store of a run: on disk, or buffered in memory.
 fn open_store(resolved: &Resolved, path: &RunPath) -> io::Result<Store> {
-    // A checker or model reads the records from disk, even if they are discarded afterward.
-    if resolved.spec.has_own_checks() {
-        return Store::create(path);
-    }
-    if resolved.spec.no_store() {
-        return Ok(Store::disabled());
-    }
     // In-process nodes need no directory while they run, so records that may be discarded can stay
-    // in memory.
-    let can_buffer = resolved.spec.keep() != Keep::All
+    // in memory. A checker or model of the user reads them from disk, though.
+    let spec = &resolved.spec;
+    let can_buffer = (spec.no_store() || spec.keep() != Keep::All)
+        && !spec.has_own_checks()
         && matches!(resolved.nodes, Nodes::InProcess(_))
         && !resolved.harness.maelstrom_files;
     if can_buffer {

@@ -93,6 +93,7 @@ impl Plan {
         let _span = info_span!("run", seed = spec.seed().0).entered();
         info!(workload = spec.workload(), sim = spec.sim(), "run started");
 
+        resolved.harness.build.start_run(&resolved);
         let (mut files, mut report) = RunFiles::create(&resolved, SystemTime::now())?;
         // The store moves to the thread that executes the run, and never comes back if a signal
         // makes us abandon that thread. Keep a second handle here, to write the results in that
@@ -108,6 +109,13 @@ impl Plan {
             _ => Completion::Finished(work(watcher)),
         };
 
+        if let Err(error) = resolved.harness.build.finish_run(&resolved) {
+            let text = format!("the run was discarded, because {error}");
+            record_no_verdict(&mut report, &text, error.exit_status(), stopwatch);
+            files.write_results(&mut report);
+            return Err(error);
+        }
+
         let CheckedRun {
             store,
             mut execution,
@@ -116,7 +124,9 @@ impl Plan {
         } = match completion {
             Completion::Finished(run) => run?,
             Completion::Abandoned { signal } => {
-                record_abandonment(&mut report, signal, stopwatch);
+                let text = "the run was interrupted before its check had finished";
+                let status = ExitStatus::interrupted(signal);
+                record_no_verdict(&mut report, text, status, stopwatch);
                 files.write_results(&mut report);
                 report.run.directory.take_if(|_| spec.no_store());
                 return Ok(report);
@@ -187,15 +197,14 @@ fn execute_and_check(
     })
 }
 
-/// Updates the placeholder `report` to say that `signal` interrupted the run before it had a
-/// verdict.
-fn record_abandonment(report: &mut Report, signal: i32, stopwatch: Instant) {
-    let text = "the run was interrupted before its check had finished";
+/// Updates the placeholder `report` to say that the run has ended without a verdict, for the
+/// reason in `text`.
+fn record_no_verdict(report: &mut Report, text: &str, status: ExitStatus, stopwatch: Instant) {
     report.in_progress = false;
     report.anomalies = Verdict::unknown(AnomalyKind::Interrupted, text).anomalies;
     report.causes = group_by_kind(&report.anomalies);
     report.headline = AnomalyKind::Interrupted.to_string();
-    report.exit_status = ExitStatus::interrupted(signal);
+    report.exit_status = status;
     report.run.wall_s = stopwatch.elapsed().as_secs_f64();
 }
 

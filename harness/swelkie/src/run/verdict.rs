@@ -151,8 +151,7 @@ fn analyze_journal(
 
     let spec = &resolved.spec;
     let has_started_operations = outcome.milestones.zero.is_some();
-    let stores_messages = !spec.no_messages() && !spec.no_store();
-    if !has_started_operations || !stores_messages {
+    if !has_started_operations || spec.no_messages() {
         return analysis;
     }
 

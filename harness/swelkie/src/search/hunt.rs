@@ -253,7 +253,8 @@ impl HuntReport {
         let tested_too_little = self.coverage.runs == 0
             || self.coverage.is_mostly_undecided()
             || !self.coverage.kinds.missing().is_empty()
-            || self.is_budget_too_short;
+            || self.is_budget_too_short
+            || self.error.is_some();
 
         if is_error_or_interrupt {
             status

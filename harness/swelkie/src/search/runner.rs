@@ -39,6 +39,7 @@ impl Runner for Harness {
         rules: Rules,
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError> {
+        self.build.check()?;
         let mut plan = Plan::with_harness(spec, self)?;
         let requirements = &mut plan.resolved.requirements;
         requirements.strictness = requirements.strictness.max(rules.strictness);

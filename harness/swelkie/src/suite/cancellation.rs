@@ -1,5 +1,6 @@
-//! Cancellation of a suite or a run by a signal or an exhausted budget.
+//! Cancellation of a suite or a run by a signal, an exhausted budget or a changed program.
 
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use swelkie_protocol::units::exact_duration;
@@ -10,15 +11,22 @@ use super::{SuiteLimits, TestCase};
 #[derive(Clone, Copy)]
 pub(crate) struct Cancellation<'a> {
     pub limits: &'a SuiteLimits<'a>,
+    /// The description of the change to a program that has ended the suite, if any.
+    pub change: &'a OnceLock<String>,
     budget: Option<Duration>,
     start: Instant,
 }
 
 impl<'a> Cancellation<'a> {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    pub(crate) fn start(limits: &'a SuiteLimits<'a>, budget: Option<Duration>) -> Cancellation<'a> {
+    pub(crate) fn start(
+        limits: &'a SuiteLimits<'a>,
+        change: &'a OnceLock<String>,
+        budget: Option<Duration>,
+    ) -> Cancellation<'a> {
         Cancellation {
             limits,
+            change,
             budget,
             start: Instant::now(),
         }
@@ -34,6 +42,9 @@ impl<'a> Cancellation<'a> {
         if let Some(signal) = (self.limits.stop)() {
             return Some(format!("the suite was interrupted (signal {signal})"));
         }
+        if let Some(change) = self.change.get() {
+            return Some(change.clone());
+        }
         let budget = exact_duration(self.exhausted_budget()?);
         Some(format!("the suite's budget of {budget} was exhausted"))
     }
@@ -43,7 +54,8 @@ impl<'a> Cancellation<'a> {
         if let Some(signal) = (self.limits.stop)() {
             return Some(signal);
         }
-        self.exhausted_budget().is_some().then_some(SIGTERM)
+        let must_stop = self.change.get().is_some() || self.exhausted_budget().is_some();
+        must_stop.then_some(SIGTERM)
     }
 }
 

@@ -21,7 +21,7 @@
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -109,11 +109,12 @@ pub fn run_suite(
     watcher: &mut dyn Watcher,
 ) -> Vec<RunResult> {
     let kept_reports: Vec<AtomicU64> = tests.iter().map(|_| AtomicU64::new(0)).collect();
+    let change = OnceLock::new();
     let mut scheduler = Scheduler {
         tests,
         limits,
         group: Vec::new(),
-        cancellation: Cancellation::start(limits, None),
+        cancellation: Cancellation::start(limits, &change, None),
         kept_reports: &kept_reports,
         watcher,
         runs: tests.iter().map(|_| None).collect(),
@@ -155,7 +156,7 @@ impl Scheduler<'_> {
     /// Runs the tests of `group` to completion, or until their `budget` is exhausted.
     fn run_group(&mut self, group: Vec<usize>, budget: Option<Duration>) {
         self.group = group;
-        self.cancellation = Cancellation::start(self.limits, budget);
+        self.cancellation = Cancellation::start(self.limits, self.cancellation.change, budget);
         // Forget that an earlier group has exhausted its budget. A signal is noticed again.
         let has_failed_fast = self.limits.fail_fast && self.failed > 0;
         if !has_failed_fast {

@@ -117,6 +117,7 @@ impl Worker<'_, '_> {
         watcher.send(WorkerEvent::Started(*job));
 
         let result = catch_unwind(AssertUnwindSafe(|| {
+            test.harness.build.check()?;
             Plan::with_harness(&test.spec_with_seed(job.seed), &test.harness)?
                 .run_to_verdict(&mut watcher)
         }));
@@ -127,6 +128,10 @@ impl Worker<'_, '_> {
         let outcome = match result {
             Ok(Ok(report)) if is_canceled(&report) => self.canceled(report, job),
             Ok(Ok(report)) => RunOutcome::Completed(Box::new(self.summarize(report, job.test))),
+            Ok(Err(error @ RunError::ProgramChanged(_))) => {
+                let reason = self.cancellation.change.get_or_init(|| error.to_string());
+                RunOutcome::Skipped(reason.clone())
+            }
             Ok(Err(error)) => error_outcome(&error),
             Err(panic) => RunOutcome::Error {
                 reason: format!("swelkie failed: {}", panic_message(&*panic)),

@@ -128,6 +128,7 @@ fn simulate(workload: &str, gossip: Gossip, latency: Duration) -> Engine {
     let mut spec = RunSpec::builder(workload).builtin(builtin).build();
     spec.sim = Some(true);
     spec.no_store = Some(true);
+    spec.no_messages = Some(true);
     spec.seed = Some(Seed(1));
     spec.node_count = Some(3);
     spec.rate = Some(Rate::PerSecond(5.0));

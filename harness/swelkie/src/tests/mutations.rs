@@ -385,6 +385,7 @@ pub(super) fn spec(workload: &str, option: &str, defect: Option<Defect>, seed: u
         .rate(60.0)
         .time_limit(Duration::from_secs(3))
         .build();
+    spec.no_messages = Some(true);
     spec.run_to_end = Some(true);
     spec.latency = Some(Duration::from_millis(2));
     spec.rpc_timeout = Some(Duration::from_millis(100));

@@ -201,9 +201,11 @@ impl<const SECONDS: u64> Node for OnlyToFirst<SECONDS> {
 
 #[test]
 fn longer_recovery_is_suggested_only_if_a_value_arrived_late() {
+    // The advice is for runs whose messages do not explain the loss.
+    let keys = "no-messages = true";
     for (report, expected) in [
-        (simulate::<OnlyToFirst<3>>(options("")), false),
-        (simulate::<OnlyToFirst<11>>(options("")), true),
+        (simulate::<OnlyToFirst<3>>(options(keys)), false),
+        (simulate::<OnlyToFirst<11>>(options(keys)), true),
     ] {
         assert_eq!(report.validity, Validity::Invalid);
         let mut anomalies = report.anomalies.iter();

@@ -70,6 +70,7 @@ fn run(
     let mut options = RunSpec::builder("broadcast").builtin("flood").build();
     options.sim = Some(true);
     options.no_store = Some(true);
+    options.no_messages = Some(true);
     options.set_latency(latency);
     configure(&mut options);
     let plan = Plan::new(&options).unwrap();

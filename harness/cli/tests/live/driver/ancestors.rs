@@ -101,7 +101,7 @@ fn killed_run_removes_temporary_directory() {
         fs::read_dir(&tmp)
             .unwrap()
             .filter_map(Result::ok)
-            .any(|run| run.path().join("nodes/n0/data").exists())
+            .any(|run| run.path().join("latest/nodes/n0/data").exists())
     };
     eventually("the data directory exists", data_dir_exists);
     harness.kill().unwrap();
