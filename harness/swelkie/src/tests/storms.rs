@@ -382,6 +382,28 @@ fn slow_storm_is_named_and_does_not_pass() {
 }
 
 #[test]
+fn slow_storm_is_named_even_if_the_nodes_have_recovered() {
+    // The final reads are answered before the backlog has built up.
+    let outcome = run(
+        || Box::new(SlowStore::default()),
+        Latency::ZERO,
+        |options| {
+            options.node_count = Some(3);
+            options.rate = Some(swelkie_engine::Rate::PerSecond(2.0));
+            options.time_limit = Some(Duration::from_secs(1));
+            options.seed = Some(Seed(1));
+        },
+    );
+    let checked = check(&outcome);
+    assert!(outcome.milestones.recovered.is_some(), "{checked:?}");
+    let mut warnings = checked.warnings.iter();
+    assert!(
+        warnings.any(|warning| warning.text.contains("message storm")),
+        "{checked:?}"
+    );
+}
+
+#[test]
 fn timeout_of_a_final_read_is_no_storm() {
     let outcome = run(
         || Box::new(QuorumReader::default()),
