@@ -40,6 +40,8 @@ pub struct BuildWatch(Option<Arc<Mutex<Watched>>>);
 struct Watched {
     files: BTreeMap<PathBuf, Version>,
     started_runs: u64,
+    /// The latest file that was written again, but with the same contents.
+    rewritten: Option<PathBuf>,
     /// The first file that was found to have changed.
     changed: Option<PathBuf>,
 }
@@ -87,7 +89,14 @@ impl BuildWatch {
     /// Starts to watch the other programs that the commands of a run name, and then
     /// [checks](BuildWatch::check) them all. The others are added only now, because the script may
     /// be a launcher that builds them on its first start.
-    pub(crate) fn finish_run(&self, resolved: &Resolved) -> Result<(), RunError> {
+    ///
+    /// Even an identical program is missing while a linker writes it. After such a rebuild, a run
+    /// in which a process `could_not_start` is therefore discarded too.
+    pub(crate) fn finish_run(
+        &self,
+        resolved: &Resolved,
+        could_not_start: bool,
+    ) -> Result<(), RunError> {
         let Some(mut watched) = self.lock() else {
             return Ok(());
         };
@@ -106,6 +115,10 @@ impl BuildWatch {
         // check before that run ends the command.
         if watched.started_runs == 1 {
             return Ok(());
+        }
+        watched.check()?;
+        if could_not_start {
+            watched.changed = watched.rewritten.clone();
         }
         watched.check()
     }
@@ -143,10 +156,14 @@ impl Watched {
     fn find_change(&mut self) -> Option<PathBuf> {
         for (file, version) in &mut self.files {
             let stamp = stamp(file);
-            if stamp != version.stamp && digest(file).ok() != version.digest {
+            if stamp == version.stamp {
+                continue;
+            }
+            if digest(file).ok() != version.digest {
                 return Some(file.clone());
             }
             version.stamp = stamp;
+            self.rewritten = Some(file.clone());
         }
         None
     }

@@ -1,5 +1,6 @@
 //! The main pass over the journal, which records where values went.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufRead};
 
 use swelkie_checkers::{Nanos, ValueId};
@@ -12,7 +13,7 @@ use swelkie_store::report::{RouteDoubt, ValueSource};
 use super::arrivals::{Arrivals, Delivery, MAX_CELLS, MessageCounts};
 use super::bodies::{self, RequestKind};
 use super::endpoints::Endpoints;
-use super::inference::{self, Carriers};
+use super::inference::{self, Carriers, MessageType};
 use super::manifest::Manifest;
 use super::reads::Appearances;
 use super::trace::{Leg, Loss, Traces};
@@ -202,8 +203,8 @@ struct PropagationReader<'a> {
     /// The sender of that message, if it is a node or service and the body is well formed.
     last_sender: Option<u32>,
     last_body: Vec<u8>,
-    /// `true` once a reply has contained a value that its recipient lacked.
-    replies_deliver: bool,
+    /// The types of the replies that have contained a value that their recipient lacked.
+    delivering_replies: BTreeSet<MessageType>,
     defects: Defects,
 }
 
@@ -229,7 +230,7 @@ impl<'a> PropagationReader<'a> {
             parsed_values: Vec::new(),
             last_sender: None,
             last_body: Vec::new(),
-            replies_deliver: false,
+            delivering_replies: BTreeSet::new(),
             defects: Defects::default(),
         }
     }
@@ -280,17 +281,18 @@ impl<'a> PropagationReader<'a> {
     }
 
     /// Returns `true` if the message that was parsed last only acknowledges its values to `dest`.
-    /// That is assumed of the replies of a program until one of them has a value that is new.
+    /// That is assumed of each type of a program's replies until one of them has a value that is new.
     fn is_acknowledgment(&mut self, dest: usize) -> bool {
-        if !self.carriers.as_ref().is_some_and(Carriers::saw_reply) {
+        let Some(reply) = self.carriers.as_ref().and_then(Carriers::last_reply) else {
             return false;
-        }
+        };
         let mut values = self.parsed_values.iter();
-        self.replies_deliver |=
-            values.any(|&value| self.arrivals.first_arrival(value, dest).is_none());
+        if values.any(|&value| self.arrivals.first_arrival(value, dest).is_none()) {
+            self.delivering_replies.insert(reply);
+        }
 
         // After a restart, a reply may bring back a value that the node has lost.
-        !self.replies_deliver && self.endpoints.incarnations[dest].len() <= 1
+        !self.delivering_replies.contains(&reply) && self.endpoints.incarnations[dest].len() <= 1
     }
 
     /// Returns `true` if the analysis serves a verdict, and not a query for particular values. For

@@ -63,6 +63,23 @@ fn identical_rebuild_and_logs_are_no_change() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_that_cannot_start_during_an_identical_rebuild_has_not_failed_in_simulation() {
+    // A linker makes its output executable only at the end. The second run cannot restart its node.
+    let project = project("echo", 3, "cat node > copy; mv copy node");
+    project.write(
+        "kill.toml",
+        "fault = [{ kind = 'kill', at = '0.1s', for = '0.1s' }]",
+    );
+    let output = project.run(
+        "test -w echo --sim --node-count 1 --time-limit 1 --rate 20 --faults kill.toml --seed 1 \
+         --stress-count 3 --jobs 1 --no-report --bin ./node",
+    );
+    assert_eq!(output.status, 2, "{output}");
+    assert!(output.to_string().contains(CHANGED), "{output}");
+}
+
+#[test]
 fn launcher_may_build_the_program_only_in_the_first_run() {
     for (nth, expected) in [(1, 0), (2, 2)] {
         let project = project("echo", nth, "cp edited built");

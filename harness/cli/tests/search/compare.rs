@@ -627,6 +627,7 @@ fn latency_that_reads_cannot_measure_is_that_of_the_messages() {
     };
     for (options, latency) in [
         ("--rate 1", 100.0),
+        ("--time-limit 3 --rate 40", 100.0),
         ("--time-limit 1 --rate 40 --latency 3000", 3000.0),
     ] {
         assert_eq!(median(options), Some(latency), "{options}");

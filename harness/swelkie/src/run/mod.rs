@@ -23,7 +23,7 @@ use swelkie_analysis::check::{self, CheckResult};
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::programs::is_compiled;
-use swelkie_engine::{Config, EndReason};
+use swelkie_engine::{Config, EndReason, ViolationKind};
 use swelkie_spec::RunSpec;
 use swelkie_store::report::{Reason, Report};
 use swelkie_store::store::Store;
@@ -109,7 +109,18 @@ impl Plan {
             _ => Completion::Finished(work(watcher)),
         };
 
-        if let Err(error) = resolved.harness.build.finish_run(&resolved) {
+        let could_not_start = match &completion {
+            Completion::Finished(Ok(run)) => {
+                let mut violations = run.execution.outcome.violations.iter();
+                violations.any(|violation| violation.kind == ViolationKind::SpawnFailed)
+            }
+            _ => false,
+        };
+        if let Err(error) = resolved
+            .harness
+            .build
+            .finish_run(&resolved, could_not_start)
+        {
             let text = format!("the run was discarded, because {error}");
             record_no_verdict(&mut report, &text, error.exit_status(), stopwatch);
             files.write_results(&mut report);

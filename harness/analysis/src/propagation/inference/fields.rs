@@ -21,7 +21,7 @@ pub(super) const NUMERIC_KEYS: &str = "{}";
 /// The index of a key path.
 pub(super) type KeyPath = u32;
 /// The index of a message type.
-pub(super) type MessageType = u32;
+pub(crate) type MessageType = u32;
 
 /// The message types and key paths seen so far. The paths form a tree.
 pub(super) struct Fields {

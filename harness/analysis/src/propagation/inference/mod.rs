@@ -54,6 +54,8 @@ use digests::{Direction, Mentions};
 use fields::{Field, Fields};
 use scanner::{Candidates, Scalar, scan};
 
+pub(super) use fields::MessageType;
+
 /// A carrier has at most one scalar in this many that is not a value (rule 2).
 const SCALARS_PER_NON_VALUE: u64 = 20;
 /// The lowest mean rank of the values in a carrier, relative to the number of values (rule 3).
@@ -353,9 +355,10 @@ impl Carriers {
         is_well_formed
     }
 
-    /// Returns `true` if the body that was last passed to [`Carriers::extract`] is a reply.
-    pub(super) fn saw_reply(&self) -> bool {
-        self.fields.is_reply(self.candidates.message_type)
+    /// Returns the type of the body that was last passed to [`Carriers::extract`], if it is a reply.
+    pub(super) fn last_reply(&self) -> Option<MessageType> {
+        let message_type = self.candidates.message_type;
+        self.fields.is_reply(message_type).then_some(message_type)
     }
 
     /// Returns the carriers' names, such as `gossip.messages[]`.

@@ -84,16 +84,24 @@ pub(super) fn scan(
 ) -> bool {
     candidates.scalars.clear();
     let mut message_type = None;
+    let mut has_nested_id = false;
     let scanner = Scanner {
         fields,
         added,
         scalars: &mut candidates.scalars,
         message_type: &mut message_type,
+        has_nested_id: &mut has_nested_id,
         path: Fields::ROOT,
         is_top_level: true,
     };
     let mut json = serde_json::Deserializer::from_str(str::from_utf8(body).unwrap_or_default());
     let is_well_formed = scanner.deserialize(&mut json).is_ok();
+
+    // Beside a labeled value, an `id` at the top level is the node's own number for the message.
+    if has_nested_id {
+        let own_id = fields.child(Fields::ROOT, "id");
+        candidates.scalars.retain(|scalar| scalar.path != own_id);
+    }
 
     candidates.message_type = fields.message_type(message_type.as_deref().unwrap_or(""), sender);
     is_well_formed
@@ -105,6 +113,7 @@ struct Scanner<'a, 'de> {
     added: &'a AddedValues,
     scalars: &'a mut Vec<Scalar>,
     message_type: &'a mut Option<Cow<'de, str>>,
+    has_nested_id: &'a mut bool,
     path: KeyPath,
     is_top_level: bool,
 }
@@ -122,6 +131,7 @@ impl<'de> Scanner<'_, 'de> {
             added: self.added,
             scalars: self.scalars,
             message_type: self.message_type,
+            has_nested_id: self.has_nested_id,
             is_top_level: false,
         }
     }
@@ -208,6 +218,8 @@ impl<'de> Visitor<'de> for Scanner<'_, 'de> {
             } else if SKIPPED.contains(&&*key) || (key == "id" && !self.added.are_labeled()) {
                 map.next_value::<IgnoredAny>()?;
             } else {
+                *self.has_nested_id |= key == "id" && !self.is_top_level;
+
                 // The key itself may be a value, as in a set that is encoded as `{"3":{}}`.
                 if let Some(integer) = plain_integer(key.as_bytes()) {
                     let value_id = self.added.find_number(integer);

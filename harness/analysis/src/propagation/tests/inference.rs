@@ -58,6 +58,10 @@ fn finds_labeled_values_in_any_spelling() {
             "x.v[].id",
         ),
         ("{'type':'x','id':E,'priority':'bulk','msg_id':E}", "x.id"),
+        (
+            "{'type':'x','id':E,'v':{'id':E,'priority':'bulk'}}",
+            "x.v.id",
+        ),
         ("{'type':'x','bulk':[E],'urgent':[]}", "x.bulk[]"),
         ("{'type':'x','set':{'E':'bulk'}}", "x.set{}"),
     ] {

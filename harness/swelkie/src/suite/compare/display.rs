@@ -488,6 +488,7 @@ impl Ranking<'_> {
     fn note_missing_latencies(&self, table: &mut Table) {
         let nodes = &self.results.tests;
         for (obstacle, reason) in [
+            (Obstacle::NoMessages, "--no-messages is set"),
             (
                 Obstacle::NoRoutes,
                 "the messages do not show how values spread",

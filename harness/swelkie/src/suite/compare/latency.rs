@@ -38,6 +38,7 @@ pub(super) enum LatencySource {
 /// The reason why a latency was not measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
+    NoMessages,
     NoRoutes,
     RareReads,
     ShortLoad,
@@ -86,6 +87,11 @@ impl LatencySource {
         priority: Option<Priority>,
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
+        // Do not fall back on the reads, or --no-messages would change the figures.
+        if report.spec.no_messages() {
+            return Err(Obstacle::NoMessages);
+        }
+
         // Look up the latency by messages even if the source is reads. If only the messages give a
         // latency, the reads may have ended too early, while a fault still held the values back.
         let by_messages = report
