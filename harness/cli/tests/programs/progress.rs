@@ -408,7 +408,7 @@ fn hunt_finds_a_stuck_cluster() {
 fn warns_if_only_reading_makes_the_nodes_converge() {
     let warns = |report: &Report| {
         let mut warnings = report.warnings.iter();
-        warnings.any(|warning| warning.text.contains("--recovery-fixed"))
+        warnings.any(|warning| warning.text.contains("lacks a timer"))
     };
 
     let run = simulated("g-set", "gossip_on_add.py", "pull")

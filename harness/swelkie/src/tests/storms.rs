@@ -308,20 +308,20 @@ fn queued_storm_loses_the_last_values() {
     }
 }
 
-/// A node that takes 50 ms to store each value, and then forwards it to its neighbors without
+/// A node that takes `MILLIS` ms to store each value, and then forwards it to its neighbors without
 /// deduplication. Requests wait in the same queue as the values.
 #[derive(Default)]
-struct SlowStore {
+struct SlowStore<const MILLIS: u64> {
     neighbors: Vec<NodeId>,
     known: BTreeSet<i64>,
     queue: VecDeque<Message>,
 }
 
-impl SlowStore {
-    const DELAY: Duration = Duration::from_millis(50);
+impl<const MILLIS: u64> SlowStore<MILLIS> {
+    const DELAY: Duration = Duration::from_millis(MILLIS);
 }
 
-impl Node for SlowStore {
+impl<const MILLIS: u64> Node for SlowStore<MILLIS> {
     fn init(&mut self, _: &[NodeId], _: &mut Context) {}
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
@@ -362,7 +362,7 @@ impl Node for SlowStore {
 fn slow_storm_is_named_and_does_not_pass() {
     for (seed, fixed) in itertools::iproduct!(1..=3, [false, true]) {
         let outcome = run(
-            || Box::new(SlowStore::default()),
+            || Box::new(SlowStore::<50>::default()),
             Latency::ZERO,
             |options| {
                 // A fixed recovery sees the backlog only if requests have waited in it before.
@@ -385,17 +385,18 @@ fn slow_storm_is_named_and_does_not_pass() {
 fn slow_storm_is_named_even_if_the_nodes_have_recovered() {
     // The final reads are answered before the backlog has built up.
     let outcome = run(
-        || Box::new(SlowStore::default()),
+        || Box::new(SlowStore::<20>::default()),
         Latency::ZERO,
         |options| {
             options.node_count = Some(3);
             options.rate = Some(swelkie_engine::Rate::PerSecond(2.0));
             options.time_limit = Some(Duration::from_secs(1));
+            options.recovery = Some(Duration::from_secs(2));
             options.seed = Some(Seed(1));
         },
     );
     let checked = check(&outcome);
-    assert!(outcome.milestones.recovered.is_some(), "{checked:?}");
+    assert_eq!(checked.verdict.validity, Validity::Valid);
     let mut warnings = checked.warnings.iter();
     assert!(
         warnings.any(|warning| warning.text.contains("message storm")),
