@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 use swelkie_faults::{
     self as faults, Action, Fault, Participants, ProcessFault, RandomOptions, ScheduleSpec, Scope,
@@ -396,7 +397,8 @@ impl Cell {
         ]
     }
 
-    /// Returns `true` if the topology, the immune nodes or the faults differ between trials.
+    /// Returns `true` if the topology, the immune nodes, the faults or the times of the broadcasts
+    /// differ between trials.
     #[must_use]
     pub(crate) fn is_random(&self) -> bool {
         let random_topology = matches!(
@@ -409,7 +411,7 @@ impl Cell {
         let random_faults = self
             .faults
             .as_ref()
-            .is_some_and(|file| file.spec.is_random());
+            .is_some_and(|file| file.spec.is_random() || self.broadcasts > 1);
         random_topology || has_immune_nodes || random_faults
     }
 
@@ -423,8 +425,23 @@ impl Cell {
             .clamp(MIN_IN_FLIGHT_LIMIT, MAX_EVENTS)
     }
 
-    /// Builds the conditions of a trial. `seed` determines the topology and the faults if they are
-    /// random.
+    /// Returns the times of `count` broadcasts, one per `interval`, counted from the first.
+    ///
+    /// Under a fault schedule, each later broadcast comes at a random time in the interval that
+    /// leads up to it. Evenly spaced values could all hit a fault that repeats, or all miss it.
+    #[must_use]
+    pub fn broadcast_times(&self, count: u32, interval: Duration, seed: Seed) -> Vec<Duration> {
+        let mut times: Vec<Duration> = (0..count).map(|index| interval * index).collect();
+        if self.faults.is_some() {
+            let mut rng = seed.fork("broadcast times");
+            for time in times.iter_mut().skip(1) {
+                *time -= interval.mul_f64(rng.random());
+            }
+        }
+        times
+    }
+
+    /// Builds the conditions of a trial. `seed` determines those that are random.
     ///
     /// # Errors
     /// Returns an error if the topology or the faults do not fit the cluster.
@@ -441,9 +458,11 @@ impl Cell {
             plan.schedule.faults.push(immunity_fault(immune));
         }
 
-        let broadcasts = (0..self.broadcasts)
-            .map(|index| Broadcast {
-                at: self.setup + self.start + self.every * index,
+        let broadcasts = self
+            .broadcast_times(self.broadcasts, self.every, seed)
+            .into_iter()
+            .map(|time| Broadcast {
+                at: self.setup + self.start + time,
                 origin: self.origin,
             })
             .collect();
@@ -487,7 +506,7 @@ impl Cell {
     }
 
     /// Returns the equivalent of a test's time limit, at which random and repeating faults end. It
-    /// is the time of the last broadcast, unless the schedule in `file` has a later `until`.
+    /// is the latest time for the last broadcast, unless the schedule in `file` has a later `until`.
     fn fault_time_limit(&self, file: &ScheduleFile) -> Result<Duration, CellError> {
         let random = file.spec.document().random.as_ref();
         if random.is_none() && file.first_periods().next().is_none() {

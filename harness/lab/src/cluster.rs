@@ -218,7 +218,7 @@ impl Simulation {
                 return EndReason::Idle;
             }
 
-            let was_spreading = !self.members.counters.is_complete();
+            let was_spreading = self.members.counters.is_spreading();
 
             // The order of these branches is the order of simultaneous events.
             self.members.shared.now = next;
@@ -238,7 +238,8 @@ impl Simulation {
             }
 
             // Nodes that only compare what they all have already do not put a fault to the test.
-            if was_spreading || self.members.counters.last_activity == next {
+            let is_active = self.next_broadcast > 0 && self.members.counters.last_activity == next;
+            if was_spreading || is_active {
                 transport.meet_active_faults();
             }
         }

@@ -218,6 +218,12 @@ impl Counters {
         self.incomplete_rumors == 0
     }
 
+    /// Returns `true` if a rumor has been broadcast, and has yet to reach the whole audience.
+    pub(crate) fn is_spreading(&self) -> bool {
+        let future_rumors = self.trial.rumors.len() - self.rumors.len();
+        self.incomplete_rumors as usize > future_rumors
+    }
+
     fn is_stopped(&self, node: Peer) -> bool {
         self.stopped.get(node.index()) == Some(&true)
     }

@@ -77,7 +77,7 @@ pub enum Reason {
     SingleBroadcast,
     /// The fault schedule has its own latency.
     LatencyOverridden,
-    /// No fault restarted a node, or was active while a value was spreading.
+    /// No trial [met a fault](Trial::met_fault).
     FaultsMissed,
     /// The same holds for only some of the faults.
     SomeFaultsMissed,

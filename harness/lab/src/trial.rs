@@ -69,7 +69,8 @@ pub struct Trial {
     /// The maximum number of messages that one node received in a
     /// [`load_window`](super::Conditions::load_window).
     pub peak_load: u32,
-    /// `true` if a fault restarted a node, or was active while a rumor was spreading.
+    /// `true` if a fault was active while a rumor was spreading, made a node forget a rumor, or was
+    /// a `restart`.
     pub met_fault: bool,
     /// `true` if that holds for each fault. Of a fault that recurs, one occurrence is enough.
     pub met_every_fault: bool,

@@ -14,7 +14,6 @@ use swelkie::{FaultKind, Report, Seed};
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_faults::{Action, Fault, Schedule};
 use swelkie_lab::cell::Cell;
-use swelkie_lab::curve::VALUES_PER_RUN;
 use swelkie_protocol::units::{HumanDuration, Percentage};
 
 /// Combines the schedule and the loss of `cell`, the conditions of the search, into one schedule
@@ -141,18 +140,17 @@ impl StoppedNodes {
         self.0.is_empty()
     }
 
-    /// Returns the broadcasts of a run, which are `interval` apart. As in a trial, each goes to a
+    /// Returns the broadcasts of a run, one at each of the `times`. As in a trial, each goes to a
     /// random one of the `nodes` that have not been stopped for good by then.
     pub(super) fn broadcasts(
         &self,
         nodes: &[String],
-        interval: Duration,
+        times: &[Duration],
         seed: Seed,
     ) -> Vec<OperationTable> {
         let mut origins = seed.fork("origins");
         let mut operations = Vec::new();
-        for value in 0..VALUES_PER_RUN as u32 {
-            let at = interval * value;
+        for (value, &at) in times.iter().enumerate() {
             let is_stopped = |node: usize| self.0.get(&node).is_some_and(|&stop| stop <= at);
             let has_survivor = !(0..nodes.len()).all(is_stopped);
 

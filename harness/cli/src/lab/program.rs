@@ -285,6 +285,7 @@ impl Program for NodeProgram {
         let mut spec = self.conditions(value, cell).map_err(RunError::from)?;
         spec.seed = Some(seed);
         let nodes = spec.nodes();
+        let times = cell.broadcast_times(VALUES_PER_RUN as u32, self.interval, seed);
 
         let mut stopped = StoppedNodes::default();
         if cell.faults.is_some() {
@@ -302,7 +303,7 @@ impl Program for NodeProgram {
         // receive later broadcasts. In that case, repeat the run, and send those broadcasts to
         // other nodes. The repeated run is identical up to the time of the stop.
         let (report, after_heal, excused) = loop {
-            let broadcasts = stopped.broadcasts(&nodes, self.interval, seed);
+            let broadcasts = stopped.broadcasts(&nodes, &times, seed);
             set_schedule(&mut spec, cell, self.load(), broadcasts.clone())
                 .map_err(RunError::from)?;
 
@@ -326,7 +327,7 @@ impl Program for NodeProgram {
             }
 
             stopped.add_observed(&schedule, &report);
-            if stopped.broadcasts(&nodes, self.interval, seed) == broadcasts {
+            if stopped.broadcasts(&nodes, &times, seed) == broadcasts {
                 let excused = faults::excused_broadcasts(&report, &broadcasts, timeout);
                 break (report, after_heal, excused);
             }

@@ -188,7 +188,7 @@ fn format_summary(
     }
 
     out.blank_line();
-    for note in table::notes(cells, thresholds) {
+    for note in table::notes(cells, &metrics, thresholds) {
         out.wrapped(&safe(&note), 2);
     }
     if results.has_verdict() {

@@ -98,10 +98,9 @@ impl Estimate {
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));
         let distance = percent.min(100.0 - percent);
         if distance <= power_of_ten(-places) / 2.0 {
-            format!(
-                "≈{}%",
-                format_places(percent, places_for(distance, 1), Notation::Plain)
-            )
+            // Rounding can carry into the previous digit, as from 99.904 to 99.90.
+            let digits = format_places(percent, places_for(distance, 1), Notation::Plain);
+            format!("≈{}%", digits.trim_end_matches('0'))
         } else {
             format!("{}%", format_places(percent, places, Notation::Plain))
         }

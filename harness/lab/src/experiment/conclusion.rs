@@ -288,15 +288,11 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     if !fixed.is_empty() {
         setting += &format!(" ({fixed})");
     }
-    let subjects = if cell.broadcasts == 1 {
-        "values"
-    } else {
-        "trials"
+    let target = exact_fraction(search.target);
+    let goal = match cell.broadcasts {
+        1 => format!("for {target} of the values to reach all nodes"),
+        count => format!("for all {count} values to reach all nodes in {target} of the trials"),
     };
-    let goal = format!(
-        "for {} of the {subjects} to reach all nodes",
-        exact_fraction(search.target)
-    );
 
     if is_smallest_enough {
         let smallest = search.candidates.display(search.candidates.value(0));

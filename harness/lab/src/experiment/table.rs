@@ -257,9 +257,9 @@ pub(super) fn format_estimate(metric: Metric, estimate: &Estimate) -> String {
 }
 
 /// Returns the lines that belong below the tables: what all cells share, the reasons why conditions
-/// had no effect, and the trials that were cut off.
+/// had no effect, and the trials that were cut off. `metrics` are the columns of the table of `cells`.
 #[must_use]
-pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
+pub fn notes(cells: &[CellResult], metrics: &[Metric], thresholds: &[Threshold]) -> Vec<String> {
     let mut notes = Vec::from_iter(describe_cells(cells));
 
     let of_cells = cells.iter().flat_map(|cell| &cell.ineffective);
@@ -276,7 +276,7 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     if measured_values(cells, Metric::Rejected).any(|fraction| fraction > 0.0) {
         notes.push("Values that were given to a node that was down were rejected, and do not have to reach any node.".to_owned());
     }
-    notes.extend(describe_cut_off(cells));
+    notes.extend(describe_cut_off(cells, metrics));
     let mut sufficient = thresholds.iter().filter_map(Threshold::sufficient);
     if sufficient.any(|tally| tally.is_cut_off) {
         notes.push(
@@ -302,10 +302,14 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     notes
 }
 
-/// Names the conditions that ended trials before the nodes had finished, if any did.
-fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
+/// Explains the lower bounds in a table of `metrics`, if it has any, by naming the conditions that
+/// ended trials before the nodes had finished.
+pub(super) fn describe_cut_off(cells: &[CellResult], metrics: &[Metric]) -> Option<String> {
     let mut causes = Vec::new();
     for cell in cells {
+        if !metrics.iter().any(|&metric| cell.is_lower_bound(metric)) {
+            continue;
+        }
         let CutOff {
             reached_all,
             idle,

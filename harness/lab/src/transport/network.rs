@@ -354,16 +354,21 @@ impl NetworkTransport {
                 forever,
                 wipe,
             } => {
-                // A node that restarts can lose even the rumors that have finished spreading.
-                self.met[index] = fault != ProcessFault::Pause && !self.permanent[index];
                 self.update_audience(members, index, &nodes);
                 let kill = Kill {
                     forever,
                     wipe: wipe == Some(true),
                 };
                 for node in peers(&nodes) {
+                    let knew = members.shared.known.rumors(node).count();
                     self.start_process_fault(members, node, &fault, kill);
+
+                    // A node that forgets a rumor and comes back must get that rumor again.
+                    let has_forgotten = members.shared.known.rumors(node).count() < knew;
+                    self.met[index] |= has_forgotten && !self.permanent[index];
                 }
+                // A restart takes no time, so no event can happen while it is active.
+                self.met[index] |= fault == ProcessFault::Restart;
             }
         }
     }

@@ -104,14 +104,17 @@ fn measure_in_lab(strategy: &str, schedule: &str, trials: u64) -> Share {
     }
 }
 
-/// Runs a test with the same broadcasts as a trial. Returns the number of acknowledged values that
+/// Runs a test with as many broadcasts as a trial. Returns the number of acknowledged values that
 /// reached all nodes, and the number of all acknowledged values.
 fn run_test(strategy: &str, schedule: &str, seed: Seed) -> (f64, f64) {
     let mut schedule = schedule.to_owned();
-    let mut origins = seed.fork("origins");
+    let mut rng = seed.fork("broadcasts");
     for value in 0..VALUES {
-        let at = (EVERY * value).as_millis();
-        let node = origins.random_range(0..NODES);
+        // As in the load of an ordinary test, all times are equally likely. Each interval gets
+        // exactly one value, so that fewer runs are needed.
+        let lead = rng.random_range(0..EVERY.as_millis());
+        let at = (EVERY * value).as_millis().saturating_sub(lead);
+        let node = rng.random_range(0..NODES);
         let _ = write!(
             schedule,
             "\n[[operation]]\nat = '{at}ms'\nnode = 'n{node}'\nf = 'broadcast'\nvalue = '{value}'"
@@ -186,6 +189,16 @@ fn lab_refuses_the_kinds_that_are_not_compared() {
 #[test]
 fn fixed_faults_agree() {
     assert_agreement(&["flood"], kinds().map(fixed), 2);
+}
+
+#[test]
+fn fault_that_repeats_at_the_rate_of_the_broadcasts_agrees() {
+    // Evenly spaced values would all spread in the gaps between these outages.
+    let outages = format!(
+        "[[fault]]\nkind = 'loss'\nprobability = '100%'\nat = '100ms'\nfor = '90ms'\n\
+         every = '{EVERY:?}'\n"
+    );
+    assert_agreement(&["flood"], [outages].into_iter(), 4);
 }
 
 #[test]

@@ -59,7 +59,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
             (figures(main_charts))
             (render_table(&table::brief(cells, &shown)))
             (render_table(&table::thresholds(thresholds)))
-            @for note in table::notes(cells, thresholds) { p.description { (with_code(&note)) } }
+            @for note in table::notes(cells, &shown, thresholds) { p.description { (with_code(&note)) } }
             @for part in experiment.description.split_terminator("\n\n") { p.prose { (with_code(part)) } }
         }
         @if !other_charts.is_empty() { (folded("More charts", figures(other_charts))) }
@@ -73,6 +73,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
         @if !cells.is_empty() {
             (folded("All metrics", html! {
                 (render_table(&table::detailed(cells, &metrics)))
+                @if let Some(note) = table::describe_cut_off(cells, &metrics) { p.description { (with_code(&note)) } }
                 (definitions(&metrics))
             }))
         }

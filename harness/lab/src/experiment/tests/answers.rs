@@ -73,7 +73,7 @@ fn conclusion_and_notes_state_what_the_rows_leave_out() {
 
     let results = run("nodes = [4, 5]\nstrategy = 'sample:share=63%'");
     assert_eq!(
-        table::notes(&results, &[]),
+        table::notes(&results, &[], &[]),
         ["Each row: 50 trials, complete graph, strategy sample:share=63%."]
     );
 
@@ -206,7 +206,12 @@ fn counts_that_were_cut_off_are_marked_and_not_ranked() {
 
         let table = table::brief(&results, &[Metric::MessagesPerNode]);
         assert!(table.rows[1][1].starts_with('≥'), "{table:?}");
-        assert!(table::notes(&results, &[])[1].contains(key), "{end}");
+        let notes = table::notes(&results, &[Metric::MessagesPerNode], &[]);
+        assert!(notes[1].contains(key), "{end}");
+
+        // A table without counts has no lower bounds to explain.
+        let notes = table::notes(&results, &[Metric::Coverage], &[]);
+        assert!(!notes.concat().contains('≥'), "{end}");
     }
 
     // A count that was cut off can still be too high.
@@ -359,6 +364,63 @@ fn strategy_that_missed_a_fault_is_not_recommended() {
 }
 
 #[test]
+fn late_kill_counts_only_if_the_node_forgets_the_value() {
+    for (keys, strategy, is_met) in [
+        ("kind = 'kill'\nfor = '1s'", "own-file", false),
+        ("kind = 'kill'\nfor = '1s'", "flood", true),
+        ("kind = 'kill'\nfor = '1s'\nwipe = true", "own-file", true),
+        ("kind = 'restart'", "own-file", true),
+    ] {
+        let fault = format!("{keys}\ntargets = 'n0'\nat = '3s'");
+        let results = run_cells(&with_fault(&fault, &format!("strategy = '{strategy}'")));
+        assert_eq!(
+            results[0].ineffective.is_empty(),
+            is_met,
+            "{strategy}\n{keys}"
+        );
+    }
+}
+
+#[test]
+fn timers_before_the_first_broadcast_do_not_meet_a_fault() {
+    let partition = "kind = 'partition'\ntargets = 'n0'\nfor = '1s'";
+    let rest = "strategy = 'bloom'\nstart = '2s'\nhorizon = '4s'\nlatency = ['0ms', '1ms']\n\
+                clocks = 'synchronized'";
+    for row in rows(&run_cells(&with_fault(partition, rest))) {
+        assert!(row.ends_with("faults.toml (no effect)"), "{row}");
+    }
+}
+
+#[test]
+fn broadcasts_are_evenly_spaced_only_without_a_schedule() {
+    let second = Duration::from_secs(1);
+    let times = |experiment: &Experiment| experiment.cells[0].broadcast_times(3, second, Seed(1));
+
+    let fault_free = parse("defaults.strategy = 'flood'").unwrap();
+    assert_eq!(times(&fault_free), [Duration::ZERO, second, 2 * second]);
+
+    let random = times(&with_restart("0s", "strategy = 'flood'"));
+    assert_eq!(random[0], Duration::ZERO);
+    assert!(random[1] < second && second < random[2] && random[2] < 2 * second);
+}
+
+#[test]
+fn search_with_several_broadcasts_says_that_all_values_must_arrive() {
+    let block = "[[threshold]]\nparameter = 'fanout'\ntarget = 0.9\n\
+                 conditions.strategy = 'sample:fanout={fanout}'";
+    let error = with_schedule("[random]\nkinds = ['kill']", block).unwrap_err();
+    assert!(error.help().unwrap().contains("all 60 values"), "{error}");
+
+    let conditions = "strategy = 'sample:fanout={fanout}', broadcasts = 2";
+    let (experiment, found) = search("fanout", conditions);
+    let sentence = conclusion::of_thresholds(&experiment.searches, &found).concat();
+    assert!(
+        sentence.contains("for all 2 values to reach all nodes in 90% of the trials"),
+        "{sentence}"
+    );
+}
+
+#[test]
 fn several_broadcasts_are_ranked_by_values() {
     // About 99.4% of the values reach all nodes with a fanout of 5, but only half of the trials.
     let results = run("nodes = 10\nbroadcasts = 100\nstrategy = ['sample:fanout=5', 'flood']");
@@ -443,10 +505,10 @@ fn rejected_values_lower_neither_reliability_nor_cost() {
 
 #[test]
 fn every_accepted_value_has_the_same_weight() {
-    // If the fault hits n0, the second value is rejected. In every trial, only the third value,
+    // If the fault hits n0, the second value may be rejected. In every trial, only the third value,
     // which follows the fault, reaches all nodes.
-    let kill = "kind = 'kill'\ntargets = 'one'\nat = '500ms'\nfor = '1s'";
-    let rest = "strategy = 'flood'\norigin = 'n0'\nbroadcasts = 3\nevery = '1s'";
+    let kill = "kind = 'kill'\ntargets = 'one'\nat = '50s'\nfor = '50s'";
+    let rest = "strategy = 'flood'\norigin = 'n0'\nbroadcasts = 3\nevery = '100s'";
     let result = &run_cells(&with_fault(kill, rest))[0];
 
     let accepted = 3.0 * (1.0 - value(result, Metric::Rejected));
@@ -501,7 +563,8 @@ fn views_that_change_within_a_round_trip_stop_sending_the_value() {
 
 #[test]
 fn endless_gossip_ends_once_no_node_can_lose_the_value() {
-    let results = run_cells(&with_restart("1s", "strategy = 'bloom'\nhorizon = '20s'"));
+    let wipe = "kind = 'kill'\ntargets = 'n0'\nat = '1s'\nfor = '1s'\nwipe = true";
+    let results = run_cells(&with_fault(wipe, "strategy = 'bloom'\nhorizon = '20s'"));
     assert_eq!(results[0].measurements.cut_off.reached_all, 50);
     assert!(results[0].measurements.activity.faults);
 }

@@ -220,7 +220,7 @@ fn sentences_claim_only_what_was_tried() {
         let found = [Threshold::new(&search, SEED, observed)];
         [
             conclusion::of_thresholds(&[search], &found),
-            table::notes(&[], &found),
+            table::notes(&[], &[], &found),
         ]
         .concat()
         .join(" ")
