@@ -372,6 +372,14 @@ impl RunSpec {
         self.availability.as_deref().unwrap_or_default()
     }
 
+    /// Returns `true` if the user has set a limit on a statistic of the whole run: an assertion, or
+    /// a share of the operations that must succeed.
+    #[must_use]
+    pub fn has_limits(&self) -> bool {
+        let mut availability = self.availability().iter();
+        self.assert.is_some() || availability.any(|each| each.fraction().is_some())
+    }
+
     /// Returns the assertions on metrics, such as `net.servers.msgs-per-op < 20`.
     #[must_use]
     pub fn assertions(&self) -> &[String] {

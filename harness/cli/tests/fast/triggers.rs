@@ -369,11 +369,34 @@ fn repeat_is_skipped_while_an_earlier_one_waits() {
 }
 
 #[test]
+fn repeat_is_not_skipped_if_the_earlier_one_stops_waiting_sooner() {
+    // The first repeat ends at 1.5 s, so only the second one can drop the value.
+    let schedule = "
+        operation = [{ at = '1700ms', node = 'n0', f = 'broadcast', value = '1' }]
+
+        [[fault]]
+        name = 'a'
+        kind = 'loss'
+        from = 'n0'
+        to = 'n1'
+        match = { type = 'broadcast' }
+        every = '1s'
+        for = '1500ms'
+    ";
+    let report = simulate("broadcast", "flood", schedule).report();
+    assert_eq!(fault(&report, "a.2").affected, 1);
+}
+
+#[test]
 fn repeats_that_wait_for_different_things_are_not_skipped() {
     let pause = "kind = 'pause', targets = 'n0', for = '1ms'";
     for [first, second] in [
         ["n1", "n2"].map(|node| format!("kind = 'loss', count = 1, from = 'n0', to = '{node}'")),
         [0, 1].map(|skip| format!("{pause}, on = {{ sent = {{}}, skip = {skip} }}")),
+        ["n1", "n2"].map(|node| format!("kind = 'restart', targets = '{node}', on.sent = {{}}")),
+        ["sender", "receiver"].map(|node| {
+            format!("kind = 'restart', targets = '{node}', on.sent = {{ type = 'gossip' }}")
+        }),
     ] {
         let schedule =
             format!("fault = [{{ name = 'a.1', {first} }}, {{ name = 'a.2', {second} }}]");

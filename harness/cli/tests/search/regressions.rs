@@ -398,6 +398,7 @@ fn fault_is_not_widened_under_a_limit() {
     let schedule = "fault = [{ kind = 'duplicate', match = { type = 'broadcast' } }]";
     let test = regression_test_of("--assert net.duplicates<1", schedule);
     assert!(test.contains(r#"type = "broadcast""#), "{test}");
+    assert!(test.contains("seeds = [1]\n"), "{test}");
 }
 
 #[test]

@@ -172,12 +172,61 @@ fn correct_nodes_pass_after_a_test_with_limits() {
 #[ignore = "slow"]
 fn correct_node_passes_although_a_fault_makes_its_request_time_out() {
     let node = |argument| format!("--bin {} -- {argument}", quoted_node("relay.py"));
+
+    // The long timeout keeps the client busy for a while after the fault has ended.
     check_repairs(
-        "-w kafka --node-count 2 --time-limit 1 --rate 20 --recovery 1",
+        "-w kafka --node-count 2 --time-limit 1 --rate 20 --recovery 1 --rpc-timeout 15",
         "fault = [{ kind = 'pause', targets = 'n0', at = '300ms' }]",
         &node("retries"),
         &[node("gives-up")],
     );
+}
+
+#[test]
+fn correct_node_passes_after_a_missed_assertion() {
+    // `flood-retry` misses the first limit without the partition, and the second with other seeds.
+    for (limit, schedule) in [
+        ("2", "fault = [{ kind = 'partition', targets = 'n2' }]"),
+        ("2.3", ""),
+    ] {
+        let flags = format!(
+            "-w broadcast --node-count 3 --time-limit 3 --rate 10 \
+             --assert net.servers.msgs-per-op<{limit}"
+        );
+        let correct = ["--builtin flood-retry".to_owned()];
+        check_repairs(&flags, schedule, "--builtin full-set", &correct);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn correct_node_passes_after_a_failed_request_under_total_availability() {
+    // The node that waits for a majority cannot serve a cluster of two across a partition.
+    let node = |argument| format!("--bin {} -- {argument}", quoted_node("whole_set.py"));
+    check_repairs(
+        "-w broadcast --node-count 3 --frontends n0,n1 --time-limit 2 --rate 5 --recovery 1 \
+         --rpc-timeout 500ms --availability total",
+        "fault = [{ kind = 'partition', targets = 'n2' }]",
+        &node("all"),
+        &[node("majority")],
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn node_that_resends_values_only_with_new_ones_still_fails() {
+    let project = Project::new();
+    project.write("faults.toml", PARTITION);
+    let shrink = project.run(
+        "test -w broadcast --builtin flood --sim --node-count 2 --time-limit 2 --rate 10 \
+         --recovery 1 --faults faults.toml --seed 1 --no-report --shrink",
+    );
+    let file = shrink.fact("regression").rsplit(' ').next().unwrap();
+
+    let node = quoted_node("whole_set.py");
+    let suite = project.run(&format!("suite {file} --fail-fast --bin {node} -- once"));
+    assert_eq!(suite.status, 1, "{}\n{suite}", project.read(file));
+    assert!(suite.stdout.contains("never reached"), "{suite}");
 }
 
 #[test]

@@ -107,23 +107,44 @@ impl Nemesis {
             && faults[first].reactive.on == faults[second].reactive.on
     }
 
-    /// Returns `true` if an earlier repeat of `fault` is waiting for the event that would start it.
+    /// Returns `true` if an earlier repeat of `fault` is waiting for the event that would start it,
+    /// and has the same targets. A repeat with `within` does not count, because it stops waiting
+    /// before `fault` would.
     fn is_event_awaited(&self, fault: usize) -> bool {
-        let mut watches = self.watches.iter();
-        watches.any(|watch| watch.ends.is_none() && self.are_alike(watch.fault, fault))
+        let later = &self.schedule.faults[fault];
+        self.watches.iter().any(|watch| {
+            let earlier = &self.schedule.faults[watch.fault];
+            let on = earlier.reactive.on.as_ref();
+            watch.ends.is_none()
+                && self.are_alike(watch.fault, fault)
+                && earlier.action == later.action
+                && earlier.reactive.targets == later.reactive.targets
+                && on.is_some_and(|on| on.within.is_none())
+        })
     }
 
     /// Returns `true` if an earlier repeat is waiting for its first message on the same links as
-    /// the activation with this `index`.
-    fn is_message_awaited(&self, index: usize, network: &Network) -> bool {
-        let Activation { action, record, .. } = &self.activations[index];
+    /// the activation with this `index`, and will wait for at least as long. If it could end
+    /// sooner, skipping this activation would leave a gap in the fault.
+    fn is_message_awaited(&self, now: Time, index: usize, network: &Network) -> bool {
+        let later = &self.activations[index];
         let waiting = network.filter().waiting();
         waiting
             .filter_map(|id| self.activation_of(id))
             .any(|other| {
-                let other = &self.activations[other];
-                other.action == *action && self.are_alike(other.record.index, record.index)
+                let earlier = &self.activations[other];
+                let until = &self.schedule.faults[earlier.record.index].reactive.until;
+                earlier.action == later.action
+                    && self.are_alike(earlier.record.index, later.record.index)
+                    && until.is_none()
+                    && self.latest_end(now, earlier) >= self.latest_end(now, later)
             })
+    }
+
+    /// Returns the time at which its `for` ends an `activation` that has started, or starts `now`.
+    fn latest_end(&self, now: Time, Activation { record, .. }: &Activation) -> Time {
+        let duration = self.schedule.faults[record.index].duration;
+        duration.map_or(Time::MAX, |duration| record.start.unwrap_or(now) + duration)
     }
 
     /// Starts the activation with this `index`, unless it finds no targets. `due` is the scheduled
@@ -135,7 +156,7 @@ impl Nemesis {
         if let Err(reason) = self.bind(now, index, target.fleet) {
             return self.note_unbound(index, reason);
         }
-        if self.is_message_awaited(index, target.network) {
+        if self.is_message_awaited(now, index, target.network) {
             return self.note_unbound(index, SKIPPED.to_owned());
         }
 

@@ -213,7 +213,7 @@ pub struct Shrunk {
     pub spec: RunSpec,
     /// The specification of the regression test, which [generalizes](shrinker::generalize) `spec`.
     regression_spec: RunSpec,
-    /// The path of a self-contained suite file that repeats the minimized run.
+    /// The path of a self-contained suite file that repeats the failure.
     pub regression_test: PathBuf,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_complete: bool,
@@ -261,7 +261,7 @@ impl Shrunk {
         }
 
         let minimized = smaller.unwrap_or_else(|| original.clone());
-        let general = shrinker::generalize(&trials, &minimized);
+        let general = shrinker::generalize(&trials, &original, &minimized);
 
         // Give the results the long recovery time. With the short one of the trials, a corrected
         // node could still fail the regression test, and shrinking that test again could end with a

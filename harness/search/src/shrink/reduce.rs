@@ -11,9 +11,12 @@ use swelkie_network::Latency;
 use swelkie_spec::{Concurrency, Key};
 
 use super::messages::{Sources, is_drawn};
-use super::setup::{FailingRun, LIMITS, Setup};
+use super::setup::{FailingRun, Setup};
 use super::times::{round_down, round_up};
 use crate::trial::two_digits;
+
+/// The options with which the user sets limits on metrics and on availability.
+const LIMITS: [Key; 2] = [Key::Assert, Key::Availability];
 
 /// The options that only make a run more varied, so that their defaults are simpler.
 const VARIATIONS: [Key; 2] = [Key::Explore, Key::DiskLatency];

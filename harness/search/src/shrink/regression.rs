@@ -8,7 +8,7 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use swelkie_checkers::{History, ValueTable, canonical};
 use swelkie_faults::{Action, Fault, Pattern, ScheduledOperation};
-use swelkie_workloads::{GeneratorContext, registry};
+use swelkie_workloads::{FinalState, GeneratorContext, registry};
 
 use super::setup::{FailingRun, Setup};
 use super::times::round_up;
@@ -18,22 +18,17 @@ use super::times::round_up;
 const MESSAGE_WAIT: Duration = Duration::from_secs(10);
 
 /// The time for which a cluster may recover before the closing requests, for example by electing a
-/// leader.
+/// leader. It begins when the earlier requests have timed out, so that their clients are free.
 const CLOSING_DELAY: Duration = Duration::from_secs(10);
 /// The time between two closing requests, so that they do not conflict with each other.
 const CLOSING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Tries, for one fault at a time, to leave out its `match`.
 pub(super) fn match_any_message(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
-    // If the user has set limits, widen only the faults that have a `count`. The others would
-    // affect more messages than before, so that even a correct node could miss a limit.
-    let has_limits = setup.has_limits();
-
     let mut candidates = Vec::new();
     for (index, mut fault) in setup.scheduled_faults().iter().cloned().enumerate() {
         if let Some(filter) = &mut fault.reactive.filter
             && filter.pattern != Pattern::default()
-            && (filter.count.is_some() || !has_limits)
         {
             filter.pattern = Pattern::default();
             let mut candidate = setup.clone();
@@ -60,16 +55,21 @@ pub(super) fn wait_for_messages(FailingRun { setup, .. }: &FailingRun) -> Vec<Se
     vec![longer]
 }
 
-/// Returns `true` if more time would be virtual, add no operations, and not count against a limit.
+/// Returns `true` if more time would be virtual, and would add no operations.
 fn can_be_extended(setup: &Setup) -> bool {
-    setup.spec.sim() && !setup.operations().is_empty() && !setup.has_limits()
+    setup.spec.sim() && !setup.operations().is_empty()
 }
 
 /// Returns the setup with *closing requests*: well after the faults, each node gets one more
 /// request of each kind that it has had. If a fault makes the only request to a correct node time
 /// out, that node could otherwise not show that it works.
 pub(super) fn add_closing_requests(failing: &FailingRun) -> Option<Setup> {
-    if !can_be_extended(&failing.setup) {
+    // Add no requests where each node has its own copy, unless a request has failed. A node that
+    // never resends a lost value could pass, by sending it along with the value of a later write.
+    let properties = failing.setup.spec.workload_properties();
+    let are_needless = properties.final_state == Some(FinalState::PerNode)
+        && failing.counter("ops.ok") == failing.operation_count();
+    if are_needless || !can_be_extended(&failing.setup) {
         return None;
     }
     let mut closed = failing.setup.clone();
@@ -83,7 +83,11 @@ pub(super) fn add_closing_requests(failing: &FailingRun) -> Option<Setup> {
         }
     }
 
-    let mut at = round_up(time_limit, CLOSING_INTERVAL) + CLOSING_DELAY;
+    let timeout = closed
+        .spec
+        .rpc_timeout
+        .unwrap_or(properties.default_timeout);
+    let mut at = round_up(time_limit + timeout, CLOSING_INTERVAL) + CLOSING_DELAY;
     for request in closing_requests(failing)? {
         let operations = &mut closed.faults.plan.schedule.operations;
         operations.push(ScheduledOperation { at, ..request });

@@ -10,15 +10,12 @@ use swelkie_faults::{Fault, Participants, ResolvedFaults, ScheduledOperation};
 use swelkie_network::Latency;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
-use swelkie_spec::{InputFile, Key, RunSpec, UsageError};
+use swelkie_spec::{InputFile, RunSpec, UsageError};
 use swelkie_store::report::Report;
 
 use crate::OptionalFault;
 use crate::runner::Runner;
 use crate::trial::Evidence;
-
-/// The options with which the user sets limits on metrics and on availability.
-pub(super) const LIMITS: [Key; 2] = [Key::Assert, Key::Availability];
 
 /// A specification whose faults and latency are resolved.
 #[derive(Clone)]
@@ -125,11 +122,6 @@ impl Setup {
     pub(super) fn has_latency(&self) -> bool {
         let network = &self.faults.plan.network;
         nonzero_mean(network.latency).is_some() || nonzero_mean(network.client_latency).is_some()
-    }
-
-    /// Returns `true` if the user has set any of the [`LIMITS`].
-    pub(super) fn has_limits(&self) -> bool {
-        LIMITS.into_iter().any(|key| self.spec.is_set(key))
     }
 
     /// Returns `true` if the setup has any faults or latency, or lists or ends its operations.
@@ -256,7 +248,12 @@ impl FailingRun {
 
     /// Returns the number of operations, including the final reads.
     pub(super) fn operation_count(&self) -> u64 {
-        let count = self.report.metrics.get("ops.count");
+        self.counter("ops.count")
+    }
+
+    /// Returns the value of the metric with this `name`, or 0 if the run lacks it.
+    pub(super) fn counter(&self, name: &str) -> u64 {
+        let count = self.report.metrics.get(name);
         count.map_or(0, |count| count.as_f64() as u64)
     }
 

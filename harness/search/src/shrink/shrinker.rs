@@ -140,21 +140,29 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
 
 /// Returns the setup of the regression test: that of the `minimized` run, with those
 /// [changes](regression) that keep it failing.
-pub(super) fn generalize(trials: &Trials, minimized: &FailingRun) -> Setup {
+pub(super) fn generalize(trials: &Trials, original: &FailingRun, minimized: &FailingRun) -> Setup {
+    // Keep the original run if the failure needs the user's limits. They were chosen for that run,
+    // and a correct node may miss them with other nodes or operations, or even with fewer faults.
+    if minimized.setup.spec.has_limits() {
+        return original.setup.clone();
+    }
+
     let mut general = minimized.clone();
     let effort = Effort::QUICK;
     let shrinker = Shrinker { trials, effort };
     let is_wider = shrinker.reduce(&mut general, regression::match_any_message);
     let is_longer = shrinker.reduce(&mut general, regression::wait_for_messages);
 
-    let is_confirmed = |run| matches!(trials.confirm(run), Confirmation::Confirmed(_));
-    let candidates = Vec::from_iter(regression::add_closing_requests(&general));
-    let closed = trials.first_failing(&candidates, Goal::Fail, 1);
-    match &closed {
-        Some((_, closed)) if is_confirmed(closed) => closed.setup.clone(),
-        _ if (is_wider || is_longer) && is_confirmed(&general) => general.setup.clone(),
-        _ => minimized.setup.clone(),
+    // Try the closing requests as a confirmation, which runs even if shrinking has stopped early.
+    if let Some(closed) = regression::add_closing_requests(&general)
+        && let Confirmation::Confirmed(_) = trials.confirm_setup(&closed)
+    {
+        return closed;
     }
+    if (is_wider || is_longer) && matches!(trials.confirm(&general), Confirmation::Confirmed(_)) {
+        return general.setup;
+    }
+    minimized.setup.clone()
 }
 
 /// Returns `true` if the `cause` is a missed limit on a statistic of the whole run, such as

@@ -285,16 +285,20 @@ impl<'a> Trials<'a> {
 
     /// Repeats the `failing` result of shrinking with the full waits and recovery time, unless its
     /// trial already had them.
-    ///
-    /// This run may continue for the [`GRACE`] after the time limit, and for the
-    /// [`INTERRUPT_GRACE`] after an interrupt.
     pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
         if self.long_recovery.is_none()
             && let Some(evidence) = &failing.evidence
         {
             return Confirmation::Confirmed(Arc::clone(evidence));
         }
+        self.confirm_setup(&failing.setup)
+    }
 
+    /// Executes `setup` with the full waits and recovery time.
+    ///
+    /// This run may continue for the [`GRACE`] after the time limit, and for the
+    /// [`INTERRUPT_GRACE`] after an interrupt.
+    pub(super) fn confirm_setup(&self, setup: &Setup) -> Confirmation {
         let mut end = self.limit.max.saturating_add(GRACE);
         let mut watcher = StopWatcher(|| {
             let elapsed = self.start.elapsed();
@@ -303,7 +307,7 @@ impl<'a> Trials<'a> {
             }
             (elapsed >= end).then_some(libc::SIGTERM)
         });
-        self.run_patiently(&failing.setup, &mut watcher)
+        self.run_patiently(setup, &mut watcher)
     }
 
     /// Returns the specification of `setup`, with all the time to recover.

@@ -704,10 +704,7 @@ impl<'a> Swarm<'a> {
     /// nodes refuse many requests, unless the user measures the results with `--assert` or an
     /// availability fraction.
     fn prefers_sticky_clients(self) -> bool {
-        let mut availability = self.given.availability().iter();
-        let is_measured =
-            self.given.assert.is_some() || availability.any(|each| each.fraction().is_some());
-        self.profile.rejects_requests && !is_measured
+        self.profile.rejects_requests && !self.given.has_limits()
     }
 
     /// Draws the options of the clients, the shape of the latency, the disk latency and

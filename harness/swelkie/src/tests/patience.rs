@@ -640,8 +640,7 @@ fn shrinking_waits_out_a_long_recovery_only_at_its_start_and_end() {
     let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
     assert!(shrunk.is_complete && shrunk.minimized.report.faults.is_empty());
     assert_eq!(shrunk.spec.recovery, Some(recovery));
-    // These runs are the original, the minimized run and the regression test.
-    assert_eq!(LONG_RUNS.load(Ordering::Relaxed), 3);
+    assert_eq!(LONG_RUNS.load(Ordering::Relaxed), 2);
 }
 
 /// An observer that makes a `Blank<true>` slow, and interrupts, once a hunt has a smaller run.
@@ -703,4 +702,35 @@ fn unfinished_shrinking_reports_no_larger_run() {
     .unwrap();
     assert!(!shrunk.is_complete);
     assert_eq!(shrunk.minimized.to_string(), shrunk.original.to_string());
+}
+
+#[test]
+fn unfinished_shrinking_still_adds_closing_requests() {
+    // The node garbles its fifth reply. The first step removes the pause.
+    let operations = r#"{ at = '0s', node = 'n0', f = 'echo', value = '"hi"' },"#.repeat(5);
+    let schedule = format!(
+        "fault = [{{ kind = 'pause', targets = 'n0', at = '500ms' }}]\noperation = [{operations}]"
+    );
+    let store = tempfile::tempdir().unwrap();
+    let spec = RunSpec::builder("echo")
+        .builtin("broken-echo-garbles")
+        .sim(true)
+        .seed(1)
+        .node_count(1)
+        .time_limit(Duration::from_secs(1))
+        .faults(swelkie_faults::parse("faults", &schedule).unwrap())
+        .store(store.path())
+        .build();
+    let stored = Archive::open(&crate::run(&spec).unwrap().run.directory.unwrap()).unwrap();
+
+    // Try several times, because a busy machine may miss the short grace period of an interrupt.
+    let is_closed = (0..20).any(|_| {
+        let (harness, options) = (Harness::default(), SearchOptions::default());
+        let shrunk = search::shrink(&stored, &harness, &options, &OneStep::default()).unwrap();
+        assert!(!shrunk.is_complete);
+
+        let test = std::fs::read_to_string(&shrunk.regression_test).unwrap();
+        test.matches("[[test.faults.operation]]").count() == 6
+    });
+    assert!(is_closed);
 }

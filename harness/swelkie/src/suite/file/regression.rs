@@ -14,10 +14,17 @@ const FURTHER_SEEDS: u64 = 5;
 
 const INSTRUCTIONS: &str = "\
 # Move this file anywhere in your project, and run it with `swelkie suite FILE`.
-#
+#";
+
+const ABOUT_SEEDS: &str = "\
 # The first seed reproduces the failure. The other seeds run the same schedule, because a changed
 # program may take another path. A run this short may exercise too little for a verdict, which
 # `valid-or-vacuous` allows.
+";
+
+const ABOUT_LIMITS: &str = "\
+# This test repeats the original run with its seed. Under other conditions, even a correct program
+# might miss the limits.
 ";
 
 #[derive(Serialize)]
@@ -48,8 +55,13 @@ struct TestTable<'a> {
 /// `cause` names the failure, as in `lost/not-retried`. `project` is the directory in which the
 /// user started Swelkie.
 pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> String {
+    let (further_seeds, explanation) = if spec.has_limits() {
+        (0, ABOUT_LIMITS)
+    } else {
+        (FURTHER_SEEDS, ABOUT_SEEDS)
+    };
     let failing_seed = spec.seed().0;
-    let seeds = (0..=FURTHER_SEEDS)
+    let seeds = (0..=further_seeds)
         .map(|offset| failing_seed.wrapping_add(offset))
         .collect();
 
@@ -71,7 +83,7 @@ pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> St
         }],
     };
     let tables = toml::to_string(&document).expect("TOML can represent every specification");
-    format!("# A regression test for {name}.\n{INSTRUCTIONS}\n{tables}")
+    format!("# A regression test for {name}.\n{INSTRUCTIONS}\n{explanation}\n{tables}")
 }
 
 /// Returns the suite's `root-marker`: a relative path that exists in `project`, by which the suite
