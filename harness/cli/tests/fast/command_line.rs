@@ -467,10 +467,10 @@ fn aborted_series_prints_no_stale_verdict() {
         .unwrap();
     let out = text(&output.stdout);
     let err = text(&output.stderr);
-    assert_eq!(status(&output), 254, "{out}{err}");
+    assert_eq!(status(&output), 2, "{out}{err}");
     assert!(
-        out.contains("\nFAILED: echo: 1 of 3 runs")
-            && out.contains("./node does not exist")
+        out.contains("\nINCOMPLETE: echo: 1 of 3 runs")
+            && out.contains("node has changed")
             && !out.contains("Everything"),
         "{out}"
     );
