@@ -69,7 +69,7 @@ fn node_that_cannot_start_during_an_identical_rebuild_has_not_failed_in_simulati
     let project = project("echo", 3, "cat node > copy; mv copy node");
     project.write(
         "kill.toml",
-        "fault = [{ kind = 'kill', at = '0.1s', for = '0.1s' }]",
+        "fault = [{ kind = 'kill', targets = 'n0', at = '0.1s', for = '0.1s' }]",
     );
     let output = project.run(
         "test -w echo --sim --node-count 1 --time-limit 1 --rate 20 --faults kill.toml --seed 1 \

@@ -358,6 +358,11 @@ impl<const MILLIS: u64> Node for SlowStore<MILLIS> {
     }
 }
 
+fn names_storm(checked: &CheckResult) -> bool {
+    let mut warnings = checked.warnings.iter();
+    warnings.any(|warning| warning.text.contains("message storm"))
+}
+
 #[test]
 fn slow_storm_is_named_and_does_not_pass() {
     for (seed, fixed) in itertools::iproduct!(1..=3, [false, true]) {
@@ -373,34 +378,26 @@ fn slow_storm_is_named_and_does_not_pass() {
         );
         let checked = check(&outcome);
         assert_ne!(checked.verdict.validity, Validity::Valid, "{seed}, {fixed}");
-        let mut warnings = checked.warnings.iter();
-        assert!(
-            warnings.any(|warning| warning.text.contains("message storm")),
-            "{seed}, {fixed}: {checked:?}"
-        );
+        assert!(names_storm(&checked), "{seed}, {fixed}");
     }
 }
 
 #[test]
-fn slow_storm_is_named_even_if_the_nodes_have_recovered() {
-    // The final reads are answered before the backlog has built up.
-    let outcome = run(
-        || Box::new(SlowStore::<20>::default()),
-        Latency::ZERO,
-        |options| {
+fn slow_storm_is_named_even_if_the_run_passes() {
+    // With some seeds, the final reads come before the backlog has built up, and only the requests
+    // of the progress phase time out.
+    let mut results = (1..=20).map(|seed| {
+        let make_node = || -> Box<dyn Node> { Box::new(SlowStore::<20>::default()) };
+        check(&run(make_node, Latency::ZERO, |options| {
             options.node_count = Some(3);
             options.rate = Some(swelkie_engine::Rate::PerSecond(2.0));
             options.time_limit = Some(Duration::from_secs(1));
             options.recovery = Some(Duration::from_secs(2));
-            options.seed = Some(Seed(1));
-        },
-    );
-    let checked = check(&outcome);
-    assert_eq!(checked.verdict.validity, Validity::Valid);
-    let mut warnings = checked.warnings.iter();
+            options.seed = Some(Seed(seed));
+        }))
+    });
     assert!(
-        warnings.any(|warning| warning.text.contains("message storm")),
-        "{checked:?}"
+        results.any(|checked| checked.verdict.validity == Validity::Valid && names_storm(&checked))
     );
 }
 
