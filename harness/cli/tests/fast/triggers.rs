@@ -369,6 +369,27 @@ fn repeat_is_skipped_while_an_earlier_one_waits() {
 }
 
 #[test]
+fn repeats_with_random_targets_do_not_strike_on_one_event() {
+    let schedule = "
+        operation = [{ at = '7500ms', node = 'n0', f = 'broadcast', value = '1' }]
+
+        [[fault]]
+        name = 'a'
+        kind = 'pause'
+        targets = 'one'
+        on.sent = { type = 'broadcast_ok' }
+        every = '1s'
+        for = '10ms'
+    ";
+    let run = simulate("broadcast", "flood", schedule);
+    let report = run
+        .with(|options| options.time_limit = Some(Duration::from_secs(8)))
+        .report();
+    let started = report.faults.iter().filter(|fault| fault.start.is_some());
+    assert_eq!(started.count(), 1);
+}
+
+#[test]
 fn repeat_is_not_skipped_if_the_earlier_one_stops_waiting_sooner() {
     // The first repeat ends at 1.5 s, so only the second one can drop the value.
     let schedule = "

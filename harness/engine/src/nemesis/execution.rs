@@ -107,9 +107,11 @@ impl Nemesis {
             && faults[first].reactive.on == faults[second].reactive.on
     }
 
-    /// Returns `true` if an earlier repeat of `fault` is waiting for the event that would start it,
-    /// and has the same targets. A repeat with `within` does not count, because it stops waiting
-    /// before `fault` would.
+    /// Returns `true` if an earlier repeat of `fault` is waiting for the event that would start it.
+    /// A repeat with `within` does not count, because it stops waiting before `fault` would.
+    ///
+    /// The targets may differ, because each repeat chooses its own at random. Faults with the same
+    /// start cannot come from `every`, and are meant to strike together.
     fn is_event_awaited(&self, fault: usize) -> bool {
         let later = &self.schedule.faults[fault];
         self.watches.iter().any(|watch| {
@@ -117,8 +119,7 @@ impl Nemesis {
             let on = earlier.reactive.on.as_ref();
             watch.ends.is_none()
                 && self.are_alike(watch.fault, fault)
-                && earlier.action == later.action
-                && earlier.reactive.targets == later.reactive.targets
+                && earlier.at < later.at
                 && on.is_some_and(|on| on.within.is_none())
         })
     }

@@ -218,14 +218,18 @@ impl<'de> Visitor<'de> for Scanner<'_, 'de> {
             } else if SKIPPED.contains(&&*key) || (key == "id" && !self.added.are_labeled()) {
                 map.next_value::<IgnoredAny>()?;
             } else {
-                *self.has_nested_id |= key == "id" && !self.is_top_level;
-
                 // The key itself may be a value, as in a set that is encoded as `{"3":{}}`.
                 if let Some(integer) = plain_integer(key.as_bytes()) {
                     let value_id = self.added.find_number(integer);
                     self.below(NUMERIC_KEYS).push(value_id);
                 }
+
+                let start = self.scalars.len();
                 map.next_value_seed(self.below(&key))?;
+                if key == "id" && !self.is_top_level {
+                    let mut ids = self.scalars[start..].iter();
+                    *self.has_nested_id |= ids.any(|id| id.value.is_some());
+                }
             }
         }
         Ok(())

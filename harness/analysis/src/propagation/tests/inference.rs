@@ -62,6 +62,7 @@ fn finds_labeled_values_in_any_spelling() {
             "{'type':'x','id':E,'v':{'id':E,'priority':'bulk'}}",
             "x.v.id",
         ),
+        ("{'type':'x','id':E,'origin':{'id':'n0'}}", "x.id"),
         ("{'type':'x','bulk':[E],'urgent':[]}", "x.bulk[]"),
         ("{'type':'x','set':{'E':'bulk'}}", "x.set{}"),
     ] {

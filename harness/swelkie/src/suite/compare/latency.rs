@@ -88,7 +88,7 @@ impl LatencySource {
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
         // Do not fall back on the reads, or --no-messages would change the figures.
-        if report.spec.no_messages() {
+        if report.spec.no_messages() && report.spec.workload_properties().propagates {
             return Err(Obstacle::NoMessages);
         }
 
