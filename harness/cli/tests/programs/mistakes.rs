@@ -21,7 +21,7 @@ fn simulate(test: &str, flags: &[&str], design: &str) -> String {
 /// `mistakes` must cause the anomaly that is paired with it.
 fn assert_caught(test: &str, seconds: &str, mistakes: &[(&str, &str)]) {
     // Without a journal, no cause groups the anomalies, so the verdict names each kind.
-    let flags = ["--time-limit", seconds, "--no-store"];
+    let flags = ["--time-limit", seconds, "--no-store", "--no-messages"];
     let stdout = simulate(test, &flags, "");
     assert!(stdout.starts_with("Passed"), "{stdout}");
 
