@@ -525,7 +525,7 @@ pub(crate) fn describe_conditions(cell: &Cell, ineffective: &[Ineffective]) -> S
             ("loss", _) => others.push(format!("{} loss", exact_fraction(cell.loss))),
             ("faults", None) => others.push(format!("the faults of {value}")),
             (_, Some(Reason::SomeFaultsMissed)) => {
-                others.push(format!("only some of the faults of {value}"))
+                others.push(format!("only some of the faults of {value}"));
             }
             (_, None) => others.push(format!("{name} {value}")),
             _ => {}

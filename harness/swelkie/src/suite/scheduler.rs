@@ -311,7 +311,7 @@ impl Scheduler<'_> {
                 }
                 Ok(WorkerEvent::Progress(job, progress)) => {
                     if let Some(run) = active.iter_mut().find(|run| run.order == job.order) {
-                        run.progress = Some(progress);
+                        run.progress = Some(*progress);
                     }
                 }
                 Ok(WorkerEvent::Line(line)) => self.watcher.on_line(&line),

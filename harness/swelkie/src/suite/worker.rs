@@ -44,7 +44,7 @@ pub(crate) enum WorkerEvent {
     /// A run finished.
     Finished(Box<FinishedJob>),
     /// A run made progress.
-    Progress(Job, Progress),
+    Progress(Job, Box<Progress>),
     /// A run produced a log line.
     Line(String),
 }
@@ -198,7 +198,7 @@ impl RunWatcher<'_> {
 
 impl swelkie_store::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
-        self.send(WorkerEvent::Progress(*self.job, progress.clone()));
+        self.send(WorkerEvent::Progress(*self.job, Box::new(progress.clone())));
     }
 
     fn line(&mut self, now: Time, line: &str) {
