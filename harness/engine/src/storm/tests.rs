@@ -50,7 +50,7 @@ impl Fixture {
         for number in 0..copies {
             self.now = self.now + self.read_time;
             let body = Body::encode(&body(number));
-            (0..fanout).for_each(|_| self.detector.on_peer_send(NODE, &body));
+            (0..fanout).for_each(|_| self.detector.on_peer_send((NODE, OTHER), &body));
             let evidence = self
                 .detector
                 .on_peer_receive(self.now, (OTHER, NODE), &body);
@@ -132,7 +132,7 @@ fn gossip_to_unresponsive_node_is_ignored() {
         .on_client_request(fixture.now, NODE, CLIENT);
     for _ in 0..DEFAULT_LIMIT {
         let body = Body::encode(&json!({"type": "gossip", "messages": [1, 2]}));
-        fixture.detector.on_peer_send(NODE, &body);
+        fixture.detector.on_peer_send((NODE, OTHER), &body);
         assert_eq!(
             fixture
                 .detector
@@ -148,12 +148,16 @@ fn answered_copies_are_ignored() {
     let mut detector = StormDetector::new(100, 2);
     detector.on_client_request(Time::ZERO, NODE, CLIENT);
     for id in 0..1000 {
+        // The messages in between need no reply, and are no copies.
+        let gossip = Body::encode(&json!({"type": "gossip", "round": id, "msg_id": 1000 + id}));
+        detector.on_peer_receive(Time::ZERO, (OTHER, NODE), &gossip);
+
         let request = Body::encode(&json!({"type": "get", "msg_id": id}));
         let evidence = detector.on_peer_receive(Time::ZERO, (OTHER, NODE), &request);
         assert_eq!(evidence, None);
 
         let reply = Body::encode(&json!({"type": "get_ok", "in_reply_to": id}));
-        detector.on_peer_send(NODE, &reply);
+        detector.on_peer_send((NODE, OTHER), &reply);
     }
     assert_eq!(detector.large_backlogs().count(), 0);
 }
