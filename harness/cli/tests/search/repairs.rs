@@ -214,6 +214,18 @@ fn correct_node_passes_after_a_failed_request_under_total_availability() {
 
 #[test]
 #[ignore = "slow"]
+fn node_that_keeps_its_copies_in_memory_passes_after_a_kill() {
+    let node = |argument| format!("--bin {} -- {argument}", quoted_node("replicas.py"));
+    check_repairs(
+        "-w broadcast --node-count 3 --time-limit 1 --rate 20 --latency 50 --recovery 2",
+        "fault = [{ kind = 'kill', targets = 'n1', at = '450ms', for = '100ms' }]",
+        &node("early"),
+        &[node("majority")],
+    );
+}
+
+#[test]
+#[ignore = "slow"]
 fn node_that_resends_values_only_with_new_ones_still_fails() {
     let project = Project::new();
     project.write("faults.toml", PARTITION);
@@ -225,6 +237,33 @@ fn node_that_resends_values_only_with_new_ones_still_fails() {
 
     let node = quoted_node("whole_set.py");
     let suite = project.run(&format!("suite {file} --fail-fast --bin {node} -- once"));
+    assert_eq!(suite.status, 1, "{}\n{suite}", project.read(file));
+    assert!(suite.stdout.contains("never reached"), "{suite}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn refused_request_does_not_let_a_later_write_hide_a_lost_value() {
+    let project = Project::new();
+    project.write(
+        "faults.toml",
+        "fault = [{ kind = 'partition', targets = 'n0' }]
+         operation = [
+             { at = '10ms', node = 'n0', f = 'broadcast', value = '1' },
+             { at = '20ms', node = 'n0', f = 'broadcast', value = '2' },
+         ]",
+    );
+    let node = quoted_node("whole_set.py");
+    project.run(&format!(
+        "test -w broadcast --sim --node-count 2 --time-limit 1 --recovery 1 \
+         --faults faults.toml --seed 1 --no-report --bin {node} -- latest cold"
+    ));
+    let shrink = project.run("shrink --budget 1h");
+    let file = shrink.fact("regression").rsplit(' ').next().unwrap();
+
+    let suite = project.run(&format!(
+        "suite {file} --fail-fast --bin {node} -- once cold"
+    ));
     assert_eq!(suite.status, 1, "{}\n{suite}", project.read(file));
     assert!(suite.stdout.contains("never reached"), "{suite}");
 }

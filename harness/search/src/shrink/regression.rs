@@ -64,12 +64,7 @@ fn can_be_extended(setup: &Setup) -> bool {
 /// request of each kind that it has had. If a fault makes the only request to a correct node time
 /// out, that node could otherwise not show that it works.
 pub(super) fn add_closing_requests(failing: &FailingRun) -> Option<Setup> {
-    // Add no requests where each node has its own copy, unless a request has failed. A node that
-    // never resends a lost value could pass, by sending it along with the value of a later write.
-    let properties = failing.setup.spec.workload_properties();
-    let are_needless = properties.final_state == Some(FinalState::PerNode)
-        && failing.counter("ops.ok") == failing.operation_count();
-    if are_needless || !can_be_extended(&failing.setup) {
+    if !can_be_extended(&failing.setup) {
         return None;
     }
     let mut closed = failing.setup.clone();
@@ -83,10 +78,8 @@ pub(super) fn add_closing_requests(failing: &FailingRun) -> Option<Setup> {
         }
     }
 
-    let timeout = closed
-        .spec
-        .rpc_timeout
-        .unwrap_or(properties.default_timeout);
+    let default_timeout = closed.spec.workload_properties().default_timeout;
+    let timeout = closed.spec.rpc_timeout.unwrap_or(default_timeout);
     let mut at = round_up(time_limit + timeout, CLOSING_INTERVAL) + CLOSING_DELAY;
     for request in closing_requests(failing)? {
         let operations = &mut closed.faults.plan.schedule.operations;
@@ -98,7 +91,9 @@ pub(super) fn add_closing_requests(failing: &FailingRun) -> Option<Setup> {
 }
 
 /// Returns a copy of the first listed operation of each kind on each node that does not stay down.
-/// A copy of a write has a fresh value. Returns `None` if the workload rejects an operation.
+/// A copy of a write has a fresh value.
+///
+/// Returns `None` if the requests could hide a lost value, or if the workload rejects an operation.
 fn closing_requests(failing: &FailingRun) -> Option<Vec<ScheduledOperation>> {
     let Setup { spec, .. } = &failing.setup;
     let listed = failing.setup.operations();
@@ -121,6 +116,16 @@ fn closing_requests(failing: &FailingRun) -> Option<Vec<ScheduledOperation>> {
     }
     let mut writes = workload.probes(&History::default());
     writes.retain(|probe| probe.kind.writes());
+
+    // Add no requests if each node has its own copy, and an acknowledged value may have been lost.
+    // A node that never resends that value could pass, by sending it along with a later one.
+    let has_own_copies = spec.workload_properties().final_state == Some(FinalState::PerNode);
+    let has_written = writes
+        .iter()
+        .any(|write| failing.counter(&format!("ops.{}.ok", write.f)) > 0);
+    if has_own_copies && has_written {
+        return None;
+    }
 
     let nodes = spec.nodes();
     let mut requests = Vec::new();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_faults::{Fault, Participants, ResolvedFaults, ScheduledOperation};
 use swelkie_network::Latency;
+use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{InputFile, RunSpec, UsageError};
@@ -183,6 +184,15 @@ fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
         .filter(|mean| !mean.is_zero())
 }
 
+/// The part of a cluster that is down, from the least to the most severe.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Outage {
+    /// Every majority still has a running node.
+    AtMostHalf,
+    Majority,
+    All,
+}
+
 /// A run that failed.
 ///
 /// It is displayed as its size, such as `7 faults, 5 nodes, 200 operations, 10ms latency`.
@@ -244,6 +254,27 @@ impl FailingRun {
     pub(super) fn records<'a>(&'a self, fault: &'a Fault) -> impl Iterator<Item = &'a FaultRecord> {
         let records = self.report.faults.iter();
         records.filter(|record| record.scheduled_name() == fault.name)
+    }
+
+    /// Returns the largest part of the cluster that faults took down at the same time.
+    pub(super) fn worst_outage(&self) -> Outage {
+        let nodes = self.setup.spec.nodes();
+        let faults = &self.report.faults;
+        let is_down = |node: &str, time: Time| {
+            faults.iter().any(|fault| {
+                fault.scope.terminates(node)
+                    && fault.start.is_some_and(|start| start <= time)
+                    && fault.end.is_none_or(|end| time <= end)
+            })
+        };
+
+        let starts = faults.iter().filter_map(|fault| fault.start);
+        let counts = starts.map(|time| nodes.iter().filter(|node| is_down(node, time)).count());
+        match counts.max().unwrap_or(0) {
+            down if down == nodes.len() => Outage::All,
+            down if down > nodes.len() / 2 => Outage::Majority,
+            _ => Outage::AtMostHalf,
+        }
     }
 
     /// Returns the number of operations, including the final reads.

@@ -362,7 +362,7 @@ impl Shrinker<'_> {
             let Some((index, reduced)) = self.first_failing(failing, &candidates) else {
                 return;
             };
-            if !(matches!(list, List::Nodes) && self.is_broken_cluster(&reduced, failing)) {
+            if !(matches!(list, List::Nodes) && self.has_another_problem(&reduced, failing)) {
                 *failing = reduced;
             }
             // Removing a fault also removes those that depend on it.
@@ -370,10 +370,15 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Returns `true` if the `smaller` cluster fails even without faults, and the `larger` one does
-    /// not. The smaller cluster then has a different problem: the program may rely on a removed
-    /// node, for example as the seed node that the others join.
-    fn is_broken_cluster(self, smaller: &FailingRun, larger: &FailingRun) -> bool {
+    /// Returns `true` if the `smaller` cluster may fail for another reason than the `larger` one.
+    fn has_another_problem(self, smaller: &FailingRun, larger: &FailingRun) -> bool {
+        // A node can survive a kill by keeping copies on its peers, but not if those are killed too.
+        if smaller.worst_outage() > larger.worst_outage() {
+            return true;
+        }
+
+        // If only the smaller cluster fails without faults, the program may rely on a removed node,
+        // for example as the seed node that the others join.
         // A canceled trial says nothing, so the larger cluster is kept.
         (!self.needs_faults(smaller) && self.needs_faults(larger)) || self.trials.should_stop()
     }
