@@ -562,7 +562,7 @@ impl Cell {
             }
         }
 
-        if !plan.schedule.operations.is_empty() {
+        if !plan.schedule.operations.is_empty() || plan.schedule.operations_until.is_some() {
             return Err(CellError::ListedOperations(file.name.clone()));
         }
         let scheduled = &plan.schedule.faults;
@@ -652,6 +652,22 @@ impl Cell {
         let conditions = self.conditions(Seed(0), Detail::Basic)?;
         self.registry
             .build_for_lab(&self.strategy, conditions.neighbors)?;
+
+        // A fault that outlasts the horizon would count as permanent, although the user has given it
+        // an end. Values would then not have to reach a node that is going to restart.
+        let faults = self
+            .draw_faults(Seed(0))?
+            .unwrap_or_default()
+            .schedule
+            .faults;
+        let started = faults.iter().filter(|fault| fault.at < self.horizon);
+        if let Some(end) = started
+            .filter_map(|fault| Some(fault.at + fault.duration?))
+            .max()
+            && end >= self.horizon
+        {
+            return Err(CellError::NoTimeToCatchUp(end));
+        }
         Ok(())
     }
 }
@@ -704,16 +720,14 @@ pub enum CellError {
         /// The time from the first broadcast to the last.
         span: Duration,
     },
-    /// Random or repeating faults go on until this time, which is not before the horizon.
+    /// The faults that end go on until this time, which is not before the horizon.
     #[error(
         "the faults go on for {}, so `horizon` must be longer to let the nodes catch up",
         exact_duration(*.0)
     )]
     NoTimeToCatchUp(Duration),
-    /// The schedule file with this name lists operations, but the lab has no clients.
-    #[error(
-        "{0} lists operations, but the lab has no clients; use `swelkie test` for this schedule"
-    )]
+    /// The schedule file with this name lists or ends the operations, but the lab has no clients.
+    #[error("{0} controls the clients, but the lab has none; use `swelkie test` for this schedule")]
     ListedOperations(String),
     /// The product of nodes and broadcasts would need too much memory.
     #[error(

@@ -7,12 +7,36 @@
 use std::fmt;
 use std::ops::BitOrAssign;
 
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
+use swelkie_faults::{Origin, Schedule};
 use swelkie_protocol::Seed;
 use swelkie_workloads::topology::Shape;
 
 use crate::Trial;
 use crate::cell::{Cell, CellTopology, ClockMode};
+use crate::interval::Proportion;
+
+/// The share of the trials that must meet every fault. If only a few do, a strategy can reach all
+/// nodes in 99% of the trials, although it tolerates no fault.
+const MIN_SHARE_WITH_FAULTS: f64 = 0.1;
+
+/// Groups the indices of the faults in `schedule` that are occurrences of one fault: its repeats,
+/// or the random faults of one kind. A trial must meet one fault of each group.
+#[must_use]
+pub fn fault_groups(schedule: &Schedule) -> Vec<Vec<usize>> {
+    let first = |group: &[usize]| &schedule.faults[group[0]];
+    let (random, mut groups): (Vec<_>, Vec<_>) = schedule
+        .repeats()
+        .into_iter()
+        .partition(|group| first(group).origin == Origin::Random);
+
+    let by_kind = random
+        .into_iter()
+        .into_group_map_by(|group| first(group).scope.action);
+    groups.extend(by_kind.into_values().map(|same_kind| same_kind.concat()));
+    groups
+}
 
 /// The kinds of event that occurred in at least one trial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,8 +45,8 @@ pub struct Activity {
     pub timers: bool,
     /// `true` if a trial [met a fault](Trial::met_fault).
     pub faults: bool,
-    /// `true` if a trial met every fault.
-    pub every_fault: bool,
+    /// The trials that [met every fault](Trial::met_every_fault).
+    pub every_fault: Proportion,
     /// `true` if a node sent a message before the first broadcast.
     pub setup: bool,
 }
@@ -32,9 +56,17 @@ impl Activity {
         Activity {
             timers: trial.traffic.timers > 0,
             faults: trial.met_fault,
-            every_fault: trial.met_every_fault,
+            every_fault: Proportion {
+                successes: trial.met_every_fault.into(),
+                trials: 1,
+            },
             setup: trial.setup.sent > 0,
         }
+    }
+
+    fn are_faults_rare(self) -> bool {
+        let share = self.every_fault.estimate();
+        share.is_none_or(|share| share < MIN_SHARE_WITH_FAULTS)
     }
 }
 
@@ -42,7 +74,7 @@ impl BitOrAssign for Activity {
     fn bitor_assign(&mut self, other: Activity) {
         self.timers |= other.timers;
         self.faults |= other.faults;
-        self.every_fault |= other.every_fault;
+        self.every_fault += other.every_fault;
         self.setup |= other.setup;
     }
 }
@@ -79,7 +111,7 @@ pub enum Reason {
     LatencyOverridden,
     /// No trial [met a fault](Trial::met_fault).
     FaultsMissed,
-    /// The same holds for only some of the faults.
+    /// Few or no trials [met every fault](Trial::met_every_fault).
     SomeFaultsMissed,
 }
 
@@ -125,7 +157,9 @@ impl fmt::Display for Ineffective {
             Reason::SingleBroadcast => "there is only one broadcast",
             Reason::LatencyOverridden => "the fault schedule sets the latency",
             Reason::FaultsMissed => "no value was spreading while the faults were active",
-            Reason::SomeFaultsMissed => "no value was spreading during one of the faults",
+            Reason::SomeFaultsMissed => {
+                "in most trials, no value was spreading during one of the faults"
+            }
         };
         write!(f, "{} {}: {reason}", self.name, self.mark())
     }
@@ -159,7 +193,7 @@ impl Cell {
             "every" if self.broadcasts == 1 => Some(Reason::SingleBroadcast),
             "latency" if self.schedule_sets_latency() => Some(Reason::LatencyOverridden),
             "faults" if self.faults.is_some() && !activity.faults => Some(Reason::FaultsMissed),
-            "faults" if self.faults.is_some() && !activity.every_fault => {
+            "faults" if self.faults.is_some() && activity.are_faults_rare() => {
                 Some(Reason::SomeFaultsMissed)
             }
             _ => None,

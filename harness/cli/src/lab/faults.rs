@@ -6,14 +6,17 @@
 //! simulation of a strategy, heals nothing. This module makes the run of a program behave like a
 //! trial.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::RngExt as _;
 use swelkie::{FaultKind, Report, Seed};
+use swelkie_engine::FaultRecord;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_faults::{Action, Fault, Schedule};
 use swelkie_lab::cell::Cell;
+use swelkie_lab::effect::fault_groups;
+use swelkie_protocol::Time;
 use swelkie_protocol::units::{HumanDuration, Percentage};
 
 /// Combines the schedule and the loss of `cell`, the conditions of the search, into one schedule
@@ -67,6 +70,40 @@ pub(super) fn document(cell: &Cell, load: Duration) -> Document {
 /// Returns `true` if `document` has faults that a final heal would end.
 pub(super) fn has_faults(document: &Document) -> bool {
     !document.fault.is_empty() || document.random.is_some()
+}
+
+/// Returns, for each [group of faults](fault_groups) in `schedule`, whether the values of a run
+/// [met](swelkie_lab::curve::ProgramRun::met_fault) it. The conditions of the network are one more
+/// group, if the schedule of `cell` sets them. The broadcasts took the time `load`.
+pub(super) fn met_faults(
+    cell: &Cell,
+    schedule: &Schedule,
+    report: &Report,
+    load: Duration,
+) -> Vec<bool> {
+    let last_broadcast = report.milestones.zero.unwrap_or_default() + load;
+    let spread = last_broadcast.max(Time(report.last_gossip.learned.unwrap_or(0)));
+    let was_met = |fault: &&FaultRecord| {
+        let restarts = fault.scope.action.terminates() && fault.end.is_some();
+        fault.affected > 0 && (restarts || fault.start.is_some_and(|start| start <= spread))
+    };
+    let met: BTreeSet<usize> = report
+        .faults
+        .iter()
+        .filter(was_met)
+        .map(|fault| fault.index)
+        .collect();
+
+    let mut groups: Vec<bool> = fault_groups(schedule)
+        .iter()
+        .map(|group| group.iter().any(|index| met.contains(index)))
+        .collect();
+    if let Some(file) = &cell.faults
+        && file.spec.document().network.is_some()
+    {
+        groups.push(true);
+    }
+    groups
 }
 
 /// Returns how many of the `broadcasts` of a run were not accepted because their node was down or

@@ -302,7 +302,7 @@ impl Program for NodeProgram {
         // Some faults choose their targets during the run, so they may stop a node that was due to
         // receive later broadcasts. In that case, repeat the run, and send those broadcasts to
         // other nodes. The repeated run is identical up to the time of the stop.
-        let (report, after_heal, excused) = loop {
+        let (report, schedule, after_heal, excused) = loop {
             let broadcasts = stopped.broadcasts(&nodes, &times, seed);
             set_schedule(&mut spec, cell, self.load(), broadcasts.clone())
                 .map_err(RunError::from)?;
@@ -329,7 +329,7 @@ impl Program for NodeProgram {
             stopped.add_observed(&schedule, &report);
             if stopped.broadcasts(&nodes, &times, seed) == broadcasts {
                 let excused = faults::excused_broadcasts(&report, &broadcasts, timeout);
-                break (report, after_heal, excused);
+                break (report, schedule, after_heal, excused);
             }
         };
 
@@ -337,7 +337,8 @@ impl Program for NodeProgram {
             before_heal: spec.time_limit() - self.load(),
             after_heal,
         };
-        let Some(run) = measure(&report, wait, cell, &stopped, excused) else {
+        let met_faults = faults::met_faults(cell, &schedule, &report, self.load());
+        let Some(run) = measure(&report, wait, &met_faults, &stopped, excused) else {
             let assignment = format!("{}={value}", self.parameter);
             return Err(Box::new(FailedRun { assignment, spec }));
         };
@@ -359,11 +360,12 @@ struct Wait {
 }
 
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
-/// `excused` is the number of values that a fault kept the nodes from accepting.
+/// `met_faults` is the result of [`faults::met_faults`]. `excused` is the number of values that a
+/// fault kept the nodes from accepting.
 fn measure(
     report: &Report,
     wait: Wait,
-    cell: &Cell,
+    met_faults: &[bool],
     stopped: &StoppedNodes,
     excused: u64,
 ) -> Option<ProgramRun> {
@@ -390,9 +392,6 @@ fn measure(
     let is_sending =
         is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
 
-    let schedule = cell.faults.as_ref().map(|file| file.spec.document());
-    let sets_network = schedule.is_some_and(|document| document.network.is_some());
-
     (acknowledged > 0).then(|| ProgramRun {
         acknowledged,
         required,
@@ -401,7 +400,8 @@ fn measure(
         median_time: report.time_to_all(None, "p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
-        met_fault: sets_network || report.faults.iter().any(|fault| fault.affected > 0),
+        met_fault: met_faults.contains(&true),
+        met_every_fault: !met_faults.contains(&false),
         has_stopped_nodes: !stopped.is_empty(),
         wait: total_wait,
         work: report.run.events.total,

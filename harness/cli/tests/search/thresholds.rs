@@ -261,6 +261,33 @@ fn values_that_were_given_to_a_node_that_was_down_are_not_lost() {
 
 #[test]
 #[ignore = "slow"]
+fn fault_after_the_values_have_spread_is_not_claimed() {
+    let project = Project::new();
+    project.write_node("node", "flood");
+    let pause =
+        |at| format!("[[fault]]\nkind = 'pause'\ntargets = 'n1'\nat = '{at}'\nfor = '1s'\n");
+    for (schedule, expected) in [
+        (pause("3s"), "had no effect"),
+        (
+            pause("3s") + "[network]\nlatency = '10ms'",
+            "only some of the faults",
+        ),
+        (pause("3s") + &pause("500ms"), "only some of the faults"),
+        (pause("500ms"), "with the faults"),
+    ] {
+        project.write("late.toml", &schedule);
+        let search = project.run(&format!("{SHORT_SEARCH} --faults late.toml -- {{k}}"));
+        let text = search
+            .stdout
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ");
+        assert!(text.contains(expected), "{schedule}\n{search}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn short_pause_does_not_excuse_ignored_values() {
     let project = Project::new();
     project.write("picky.py", include_str!("../nodes/picky.py"));

@@ -58,8 +58,11 @@ pub struct ProgramRun {
     pub is_spreading: bool,
     /// `true` if a node sent a message to another node that is not its neighbor.
     pub left_topology: bool,
-    /// `true` if the schedule set conditions of the network, or a fault affected a node or a message.
+    /// `true` if the schedule set conditions of the network, or a fault affected a node or a message
+    /// while values were spreading. A node that is killed later counts if it comes back.
     pub met_fault: bool,
+    /// `true` if that holds for each [group of faults](crate::effect::fault_groups).
+    pub met_every_fault: bool,
     /// `true` if faults stopped a node for good. Values need not reach such a node.
     pub has_stopped_nodes: bool,
     /// The time from the end of the broadcasts to the final reads.

@@ -223,13 +223,14 @@ impl Curve {
     /// Describes the conditions, as in `On a grid of 25 nodes`.
     pub(crate) fn setting(&self) -> String {
         let cell = self.question.sampling.candidate_cell(0);
-        let met_fault = self.all_runs().any(|run| run.met_fault);
-        let activity = Activity {
-            setup: false,
+        let mut activity = Activity {
             timers: true,
-            faults: met_fault,
-            every_fault: met_fault,
+            ..Activity::default()
         };
+        for run in self.all_runs() {
+            activity.faults |= run.met_fault;
+            activity.every_fault.record(run.met_every_fault);
+        }
         describe_conditions(&cell, &cell.ineffective_conditions(activity))
     }
 

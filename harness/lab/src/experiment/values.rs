@@ -20,7 +20,6 @@ use super::matrix::{Combination, Description};
 use crate::cell::{
     Cell, CellError, CellTopology, ClockMode, STRATEGY, ScheduleFile, Until, adjacency, node_ids,
 };
-use crate::threshold::TARGET;
 use crate::{Origin, PROGRAM_HELP, executable};
 
 /// The maximum number of nodes, and of broadcasts, in a trial.
@@ -192,11 +191,7 @@ impl<'a> CellParser<'a> {
                     let every = exact_duration(needed / 20);
                     let mut help = format!("set `broadcasts = 60` and `every = \"{every}\"`");
                     if self.loader.is_command_line() {
-                        help += " in a `[[threshold]]` block of an experiment file";
-                    }
-                    // Only a search has a target.
-                    if self.get(TARGET).is_some() {
-                        help += "; all 60 values of a trial must then arrive";
+                        help += " in a `[[threshold]]` block of an experiment";
                     }
                     diagnostic.with_help(help)
                 }

@@ -19,6 +19,7 @@ use swelkie_protocol::{Peer, Seed, Time};
 
 use super::{Admission, LOSS, Transport, Uplink};
 use crate::conditions::Conditions;
+use crate::effect::fault_groups;
 use crate::members::{MemberTimer, Members};
 use crate::trial::Trial;
 
@@ -34,8 +35,8 @@ pub(crate) struct NetworkTransport {
     next_step: usize,
     /// For each fault, `true` if it stops nodes permanently.
     permanent: Vec<bool>,
-    /// The indices of the faults, grouped with their repeats.
-    repeats: Vec<Vec<usize>>,
+    /// The result of [`fault_groups`].
+    groups: Vec<Vec<usize>>,
     /// For each fault, `true` if the trial has [met](Trial::met_fault) it.
     met: Vec<bool>,
     /// The indices of the active faults that the trial has yet to meet.
@@ -113,7 +114,7 @@ impl NetworkTransport {
             steps: plan.schedule.steps(),
             next_step: 0,
             permanent,
-            repeats: plan.schedule.repeats(),
+            groups: fault_groups(&plan.schedule),
             met: vec![false; plan.schedule.faults.len()],
             unmet: Vec::new(),
             plan,
@@ -275,7 +276,7 @@ impl Transport for NetworkTransport {
 
     fn report_faults(&self, trial: &mut Trial) {
         trial.met_fault = self.met.contains(&true) || self.plan.network != NetworkPlan::default();
-        let mut groups = self.repeats.iter();
+        let mut groups = self.groups.iter();
         trial.met_every_fault =
             trial.met_fault && groups.all(|group| group.iter().any(|&index| self.met[index]));
     }

@@ -76,6 +76,7 @@ impl Program for Model {
             is_spreading: self.is_periodic && reached_all < VALUES_PER_RUN,
             left_topology: false,
             met_fault: false,
+            met_every_fault: false,
             has_stopped_nodes: false,
             wait: Duration::from_secs(10),
             work: self.work,

@@ -364,6 +364,39 @@ fn strategy_that_missed_a_fault_is_not_recommended() {
 }
 
 #[test]
+fn fault_that_few_trials_meet_leads_to_no_recommendation() {
+    // The first partition begins within 10 ms, while the value spreads, in only a few trials.
+    let random = "[random]\nkinds = ['partition']\ninterval = '100ms'\nuntil = '1s'";
+    let rest = "strategy = ['flood', 'flood-retry']\nlatency = '5ms'";
+    let results = run_cells(&with_schedule(random, rest).unwrap());
+    assert!(results.iter().any(|cell| cell.measurements.activity.faults));
+    for row in rows(&results) {
+        assert!(row.ends_with("no effect)"), "{row}");
+    }
+}
+
+#[test]
+fn one_random_fault_of_each_kind_is_enough() {
+    // Most of these partitions fall between two broadcasts.
+    let random = "[random]\nkinds = ['partition']\ninterval = '100ms'";
+    let rest = "strategy = 'flood'\nbroadcasts = 10\nevery = '1s'";
+    let results = run_cells(&with_schedule(random, rest).unwrap());
+    assert_eq!(results[0].ineffective, []);
+}
+
+#[test]
+fn schedule_that_a_trial_would_change_is_refused() {
+    let kill = "[[fault]]\nkind = 'kill'\ntargets = 'n1'\nat = '1s'\nfor = '5s'";
+    for (schedule, expected) in [
+        (kill, "the faults go on for 6s, so `horizon` must be longer"),
+        ("operations-until = '1s'", "controls the clients"),
+    ] {
+        let error = with_schedule(schedule, "strategy = 'flood'\nhorizon = '5s'").unwrap_err();
+        assert!(error.message().contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn late_kill_counts_only_if_the_node_forgets_the_value() {
     for (keys, strategy, is_met) in [
         ("kind = 'kill'\nfor = '1s'", "own-file", false),
@@ -406,11 +439,6 @@ fn broadcasts_are_evenly_spaced_only_without_a_schedule() {
 
 #[test]
 fn search_with_several_broadcasts_says_that_all_values_must_arrive() {
-    let block = "[[threshold]]\nparameter = 'fanout'\ntarget = 0.9\n\
-                 conditions.strategy = 'sample:fanout={fanout}'";
-    let error = with_schedule("[random]\nkinds = ['kill']", block).unwrap_err();
-    assert!(error.help().unwrap().contains("all 60 values"), "{error}");
-
     let conditions = "strategy = 'sample:fanout={fanout}', broadcasts = 2";
     let (experiment, found) = search("fanout", conditions);
     let sentence = conclusion::of_thresholds(&experiment.searches, &found).concat();
