@@ -48,7 +48,7 @@ pub enum RunError {
     #[error("swelkie failed: {0}")]
     Failed(io::Error),
     /// A program has changed since an earlier run of the same command, so the run was discarded.
-    #[error("{} has changed since the first run; start again to test the new version", .0.display())]
+    #[error("{} was edited or rebuilt during the runs; start again to test the new version", .0.display())]
     #[doc(hidden)]
     ProgramChanged(PathBuf),
 }

@@ -470,7 +470,7 @@ fn aborted_series_prints_no_stale_verdict() {
     assert_eq!(status(&output), 2, "{out}{err}");
     assert!(
         out.contains("\nINCOMPLETE: echo: 1 of 3 runs")
-            && out.contains("node has changed")
+            && out.contains("node was edited or rebuilt")
             && !out.contains("Everything"),
         "{out}"
     );

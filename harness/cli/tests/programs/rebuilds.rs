@@ -6,7 +6,7 @@ use crate::common::{binary, quote};
 const SWEEP: &str = "test -w echo --node-count 1 --time-limit 0.2 --rate 50 --init-timeout 60 \
                      --rpc-timeout 60 --stress-count 3 --jobs 1 --no-report";
 
-const CHANGED: &str = "node has changed since the first run";
+const CHANGED: &str = "node was edited or rebuilt";
 
 /// Creates a project whose script `node` runs a `builtin` node. From its `nth` start on, the script
 /// first executes the shell command `action` in the project.

@@ -334,8 +334,8 @@ impl<'a> Records<'a> {
     fn note_missing_records(&self, omissions: &mut Vec<String>) {
         if !self.archive.directory.join("messages.jsonl").exists() {
             omissions.push(
-                "No messages are available: the run recorded none (--no-messages), or \
-                 messages.jsonl was removed."
+                "No messages are available: the run did not record or keep them, or messages.jsonl \
+                 was removed."
                     .to_owned(),
             );
         }
