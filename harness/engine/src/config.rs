@@ -288,8 +288,6 @@ impl NetworkConfig {
 pub struct JournalConfig {
     /// Record every send, delivery and drop.
     pub messages: bool,
-    /// Record every operation.
-    pub history: bool,
     /// Record the starts, exits and log lines of processes, and the order of all records.
     pub events: bool,
     /// The size limit of each file, in bytes. Beyond it, the message log omits bodies, the history

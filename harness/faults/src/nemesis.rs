@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-use swelkie_protocol::diagnostic::did_you_mean;
-use swelkie_protocol::text::alternatives;
-
 use crate::kinds::FaultKind;
 
 /// The default mean duration of a random fault, and of the gap until the next one.
@@ -47,20 +44,6 @@ impl Nemesis {
         }
         Ok(Nemesis { kinds, interval })
     }
-
-    /// Parses a comma-separated list of kinds, such as `partition,kill`.
-    ///
-    /// # Errors
-    /// Returns an error if a name is not that of a [`FaultKind`].
-    pub fn parse_kinds(list: &str) -> Result<Vec<FaultKind>, NemesisError> {
-        list.split(',')
-            .map(str::trim)
-            .filter(|name| !name.is_empty())
-            .map(|name| {
-                FaultKind::parse(name).ok_or_else(|| NemesisError::UnknownKind(name.to_owned()))
-            })
-            .collect()
-    }
 }
 
 impl Default for Nemesis {
@@ -75,18 +58,10 @@ impl Default for Nemesis {
 /// An invalid value of `--nemesis` or `--nemesis-interval`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NemesisError {
-    /// The name is not that of a [`FaultKind`].
-    #[error("--nemesis: unknown fault kind {:?}; {}", .0, suggest_kind(.0))]
-    UnknownKind(String),
     /// A kind is listed more than once.
     #[error("--nemesis: duplicate fault kind `{0}`")]
     DuplicateKind(FaultKind),
     /// The mean interval is zero.
     #[error("--nemesis-interval 0: expected a positive duration; the default is 10s")]
     ZeroInterval,
-}
-
-fn suggest_kind(name: &str) -> String {
-    let kinds = FaultKind::ALL.map(FaultKind::name);
-    did_you_mean(name, kinds).unwrap_or_else(|| format!("expected {}", alternatives(kinds, "`")))
 }

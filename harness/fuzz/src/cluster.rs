@@ -158,7 +158,6 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         options: EngineOptions::default(),
         journal: JournalConfig {
             messages: true,
-            history: true,
             events: true,
             body_limit: u64::MAX,
             reply_limit: u64::MAX,

@@ -14,7 +14,6 @@ use std::collections::BTreeSet;
 
 use petgraph::Directed;
 use petgraph::csr::Csr;
-use petgraph::visit::Bfs;
 use serde::{Serialize, Serializer};
 use swelkie_protocol::{Body, NodeId};
 
@@ -131,23 +130,6 @@ impl Topology {
         self.graph.neighbors_slice(node)
     }
 
-    /// Returns `true` if the topology is strongly connected, as every [`Shape`] is.
-    #[must_use]
-    pub fn is_connected(&self) -> bool {
-        let mut reversed_edges = Vec::with_capacity(self.graph.edge_count());
-        for node in 0..self.len() {
-            reversed_edges.extend(
-                self.neighbors(node)
-                    .iter()
-                    .map(|&neighbor| (neighbor, node)),
-            );
-        }
-        let reversed = directed_graph(self.len(), reversed_edges);
-
-        // The first node must reach every node, and every node must reach the first.
-        reaches_all(&self.graph) && reaches_all(&reversed)
-    }
-
     /// Returns the body of the `topology` request, with the names in `members`.
     ///
     /// Every node has an entry, which is an empty list if the node has no neighbors.
@@ -179,16 +161,6 @@ fn directed_graph(n: usize, mut edges: Vec<Edge>) -> Graph {
         graph.add_node(());
     }
     graph
-}
-
-/// Returns `true` if every node is reachable from the first one.
-fn reaches_all(graph: &Graph) -> bool {
-    if graph.node_count() == 0 {
-        return true;
-    }
-    let mut search = Bfs::new(graph, 0);
-    let reached = std::iter::from_fn(|| search.next(graph)).count();
-    reached == graph.node_count()
 }
 
 /// Serializes a topology with node names instead of indices.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use petgraph::visit::{Bfs, Walker as _};
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use swelkie_protocol::Rng;
 
 use super::lattice::{clique, ring};
-use super::{Edge, Topology, reaches_all};
+use super::{Edge, Topology};
 
 /// The number of random links that [`Pairing::switch_in`] tries.
 const MAX_SWITCH_ATTEMPTS: usize = 1000;
@@ -37,7 +38,8 @@ pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
         } else {
             dense(n, degree, rng)
         };
-        if reaches_all(&topology.graph) {
+        let graph = &topology.graph;
+        if Bfs::new(graph, 0).iter(graph).count() == n {
             return topology;
         }
     }

@@ -34,7 +34,9 @@ fn parse_error(shape: &str) -> String {
 /// Asserts that the topology has `n` nodes, is connected and symmetric, and has no loops.
 fn assert_well_formed(topology: &Topology, n: usize) {
     assert_eq!(topology.len(), n);
-    assert!(topology.is_connected());
+
+    // Every node can reach every other.
+    assert!(petgraph::algo::tarjan_scc(&topology.graph).len() <= 1);
     for node in 0..n {
         let neighbors = topology.neighbors(node);
         assert!(
@@ -255,10 +257,6 @@ fn file_may_be_asymmetric() {
     let json = r#"{"n1": ["n2"], "n0": ["n2", "n1"], "n2": []}"#;
     let topology = Topology::from_json(json, &members(3)).unwrap();
     assert_eq!(lists(&topology), [vec![1, 2], vec![2], vec![]]);
-    assert!(!topology.is_connected());
-    let json = r#"{"n0": ["n1"], "n1": ["n2"], "n2": ["n0"]}"#;
-    let ring = Topology::from_json(json, &members(3)).unwrap();
-    assert!(ring.is_connected());
 }
 
 #[test]

@@ -207,9 +207,6 @@ impl Journal {
 
     /// Records an invocation or completion.
     pub(crate) fn record_operation(&mut self, mut event: OperationEvent) {
-        if !self.config.history {
-            return;
-        }
         let size = event.value.len() + event.reply.map_or(0, str::len);
         if self.history.total() > self.config.body_limit && size > MAX_RETAINED_VALUE_LEN {
             event.value = "null";
@@ -222,9 +219,6 @@ impl Journal {
 
     /// Records the start or end of the fault called `name`.
     pub(crate) fn record_fault(&mut self, time: Time, edge: FaultEdge, name: &str, summary: &str) {
-        if !self.config.history {
-            return;
-        }
         let event = FaultEvent {
             time: time.nanos(),
             edge,

@@ -115,7 +115,6 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
         options: EngineOptions::default(),
         journal: JournalConfig {
             messages: false,
-            history: false,
             events: false,
             body_limit: u64::MAX,
             reply_limit: u64::MAX,

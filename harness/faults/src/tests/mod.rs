@@ -38,8 +38,10 @@ fn plan_with(text: &str, cluster: &Participants, seed: u64) -> Plan {
 
 /// Returns the options for `--nemesis` with a comma-separated list of kinds.
 fn nemesis_options(kinds: &str, interval: Duration) -> Result<RandomOptions, NemesisError> {
+    let names = kinds.split_terminator(',');
+    let kinds = names.map(|name| FaultKind::parse(name).unwrap()).collect();
     Ok(RandomOptions {
-        nemesis: Nemesis::new(Nemesis::parse_kinds(kinds)?, interval)?,
+        nemesis: Nemesis::new(kinds, interval)?,
         ..RandomOptions::default()
     })
 }

@@ -269,10 +269,6 @@ fn run_too_short_for_nemesis_warns() {
 fn invalid_nemesis_is_rejected() {
     let error = |kinds, interval| nemesis_options(kinds, interval).unwrap_err();
     assert_eq!(
-        error("partion,kill", DEFAULT_INTERVAL).to_string(),
-        "--nemesis: unknown fault kind \"partion\"; did you mean `partition`?"
-    );
-    assert_eq!(
         error("kill,kill", DEFAULT_INTERVAL),
         NemesisError::DuplicateKind(FaultKind::Kill)
     );

@@ -421,7 +421,6 @@ fn journal_config(spec: &RunSpec) -> JournalConfig {
     let may_keep_records = !spec.no_store() && spec.keep() != Keep::None;
     JournalConfig {
         messages: !spec.no_messages() || logs_messages,
-        history: true,
         events: may_keep_records || spec.log_stderr(),
         body_limit: spec.journal_limit(),
         // Keep every reply for the user's checker, which may look for it in the journal.

@@ -231,7 +231,6 @@ fn skips_bodiless_journal() {
 fn reads_journal_written_by_engine() {
     let config = JournalConfig {
         messages: true,
-        history: false,
         events: false,
         body_limit: 1 << 20,
         reply_limit: u64::MAX,
