@@ -3,13 +3,15 @@
 
 With the argument `early`, it acknowledges a value at once, so a kill can destroy the only copy.
 With `majority`, it waits until the gossip of its peers shows that most nodes have the value.
+With `once`, it sends each new value straight to its peers, and ignores their gossip. A node that was
+killed then never gets its values back.
 """
 import json
 import sys
 import threading
 import time
 
-values, known, pending, lock = set(), {}, [], threading.Lock()
+mode, values, known, pending, lock = sys.argv[1], set(), {}, [], threading.Lock()
 
 
 def send(dest, body):
@@ -23,7 +25,7 @@ def reply(request, **fields):
 
 def is_safe(value):
     copies = 1 + sum(value in each for each in known.values())
-    return sys.argv[1] == "early" or copies > (1 + len(known)) // 2
+    return mode != "majority" or copies > (1 + len(known)) // 2
 
 
 def gossip():
@@ -44,9 +46,15 @@ for message in map(json.loads, sys.stdin):
         elif body["type"] == "broadcast":
             values.add(body["message"])
             pending.append(message)
+            if mode == "once":
+                for peer in known:
+                    send(peer, {"type": "copy", "value": body["message"]})
+        elif body["type"] == "copy":
+            values.add(body["value"])
         elif body["type"] == "gossip":
-            values.update(body["values"])
             known[message["src"]] = body["values"]
+            if mode != "once":
+                values.update(body["values"])
         elif body["type"] == "read":
             reply(message, messages=sorted(values))
         else:

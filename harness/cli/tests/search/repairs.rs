@@ -214,14 +214,31 @@ fn correct_node_passes_after_a_failed_request_under_total_availability() {
 
 #[test]
 #[ignore = "slow"]
-fn node_that_keeps_its_copies_in_memory_passes_after_a_kill() {
+fn node_that_keeps_its_copies_in_memory_passes_after_kills() {
     let node = |argument| format!("--bin {} -- {argument}", quoted_node("replicas.py"));
-    check_repairs(
-        "-w broadcast --node-count 3 --time-limit 1 --rate 20 --latency 50 --recovery 2",
-        "fault = [{ kind = 'kill', targets = 'n1', at = '450ms', for = '100ms' }]",
-        &node("early"),
-        &[node("majority")],
-    );
+    let kill = |node, keys| format!("[[fault]]\nkind = 'kill'\ntargets = '{node}'\n{keys}\n");
+    let in_turn = "operation = [{ at = '0s', node = 'n0', f = 'broadcast', value = '1' }]\n"
+        .to_owned()
+        + &kill("n0", "at = '2s'\nfor = '10ms'")
+        + &kill("n1", "at = '3s'\nfor = '10ms'")
+        + &kill("n2", "at = '4s'\nfor = '10ms'");
+
+    for (broken, flags, schedule) in [
+        (
+            "early",
+            "--time-limit 1 --rate 20",
+            kill("n1", "at = '450ms'\nfor = '100ms'"),
+        ),
+        (
+            "early",
+            "--time-limit 1 --rate 20",
+            kill("n1", "at = '450ms'\nforever = true"),
+        ),
+        ("once", "--time-limit 5", in_turn),
+    ] {
+        let flags = format!("-w broadcast --node-count 3 --latency 50 --recovery 2 {flags}");
+        check_repairs(&flags, &schedule, &node(broken), &[node("majority")]);
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The inputs of a run in the form that shrinking edits.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -187,10 +188,22 @@ fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
 /// The part of a cluster that is down, from the least to the most severe.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outage {
-    /// Every majority still has a running node.
-    AtMostHalf,
+    Minority,
+    /// No majority is running, but every majority still has a running node.
+    Half,
     Majority,
     All,
+}
+
+impl Outage {
+    fn new(down: usize, nodes: usize) -> Outage {
+        match (2 * down).cmp(&nodes) {
+            Ordering::Less => Outage::Minority,
+            Ordering::Equal => Outage::Half,
+            Ordering::Greater if down < nodes => Outage::Majority,
+            Ordering::Greater => Outage::All,
+        }
+    }
 }
 
 /// A run that failed.
@@ -270,11 +283,17 @@ impl FailingRun {
 
         let starts = faults.iter().filter_map(|fault| fault.start);
         let counts = starts.map(|time| nodes.iter().filter(|node| is_down(node, time)).count());
-        match counts.max().unwrap_or(0) {
-            down if down == nodes.len() => Outage::All,
-            down if down > nodes.len() / 2 => Outage::Majority,
-            _ => Outage::AtMostHalf,
-        }
+        Outage::new(counts.max().unwrap_or(0), nodes.len())
+    }
+
+    /// Returns the part of the cluster that faults took down at any time.
+    pub(super) fn combined_outage(&self) -> Outage {
+        let nodes = self.setup.spec.nodes();
+        let was_down = |node: &&String| {
+            let mut faults = self.report.faults.iter();
+            faults.any(|fault| fault.scope.terminates(node) && fault.start.is_some())
+        };
+        Outage::new(nodes.iter().filter(was_down).count(), nodes.len())
     }
 
     /// Returns the number of operations, including the final reads.

@@ -372,7 +372,7 @@ impl Shrinker<'_> {
 
     /// Returns `true` if the `smaller` cluster may fail for another reason than the `larger` one.
     fn has_another_problem(self, smaller: &FailingRun, larger: &FailingRun) -> bool {
-        // A node can survive a kill by keeping copies on its peers, but not if those are killed too.
+        // A correct node may need a running majority, or keep its only other copies on its peers.
         if smaller.worst_outage() > larger.worst_outage() {
             return true;
         }

@@ -50,7 +50,14 @@ pub(super) fn truncate(FailingRun { setup, report, .. }: &FailingRun) -> Vec<Set
 }
 
 /// Compresses the whole schedule along with the time limit.
-pub(super) fn compress(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
+pub(super) fn compress(failing: &FailingRun) -> Vec<Setup> {
+    // Keep the times if many nodes go down in turn. In quick succession, the kills would act like
+    // one larger outage, because no correct node could copy its data again in between.
+    if failing.combined_outage() > failing.worst_outage() {
+        return Vec::new();
+    }
+
+    let setup = &failing.setup;
     let mut candidates = Vec::new();
     for divisor in [16, 4, 2] {
         let mut candidate = with_shorter_faults(setup, divisor);
