@@ -653,8 +653,8 @@ impl Cell {
         self.registry
             .build_for_lab(&self.strategy, conditions.neighbors)?;
 
-        // A fault that outlasts the horizon would count as permanent, although the user has given it
-        // an end. Values would then not have to reach a node that is going to restart.
+        // A fault that outlasts the horizon counts as permanent. That is what `for = "1h"` means, but
+        // a user who sets a short horizon to save time does not mean to change the faults.
         let faults = self
             .draw_faults(Seed(0))?
             .unwrap_or_default()
@@ -665,6 +665,7 @@ impl Cell {
             .filter_map(|fault| Some(fault.at + fault.duration?))
             .max()
             && end >= self.horizon
+            && self.sets("horizon")
         {
             return Err(CellError::NoTimeToCatchUp(end));
         }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::RngExt as _;
-use swelkie::{FaultKind, Report, Seed};
+use swelkie::{FaultKind, Report, Seed, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_faults::{Action, Fault, Schedule};
@@ -84,8 +84,11 @@ pub(super) fn met_faults(
     let last_broadcast = report.milestones.zero.unwrap_or_default() + load;
     let spread = last_broadcast.max(Time(report.last_gossip.learned.unwrap_or(0)));
     let was_met = |fault: &&FaultRecord| {
+        let is_in_time = fault.start.is_some_and(|start| start <= spread);
         let restarts = fault.scope.action.terminates() && fault.end.is_some();
-        fault.affected > 0 && (restarts || fault.start.is_some_and(|start| start <= spread))
+        // A later fault on messages may be the very reason why a value stopped spreading.
+        let may_have_lost = report.validity != Validity::Valid && fault.on_links;
+        fault.affected > 0 && (is_in_time || restarts || may_have_lost)
     };
     let met: BTreeSet<usize> = report
         .faults

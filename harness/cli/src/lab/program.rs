@@ -401,7 +401,7 @@ fn measure(
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
         met_fault: met_faults.contains(&true),
-        met_every_fault: !met_faults.contains(&false),
+        met_every_fault: met_faults.contains(&true) && !met_faults.contains(&false),
         has_stopped_nodes: !stopped.is_empty(),
         wait: total_wait,
         work: report.run.events.total,

@@ -262,12 +262,17 @@ fn values_that_were_given_to_a_node_that_was_down_are_not_lost() {
 #[test]
 #[ignore = "slow"]
 fn fault_after_the_values_have_spread_is_not_claimed() {
+    // With k=1, some values die out before any fault.
     let project = Project::new();
-    project.write_node("node", "flood");
+    project.write_node("node", "sample:fanout=$1");
     let pause =
         |at| format!("[[fault]]\nkind = 'pause'\ntargets = 'n1'\nat = '{at}'\nfor = '1s'\n");
     for (schedule, expected) in [
         (pause("3s"), "had no effect"),
+        (
+            "fault = [{ kind = 'kill', targets = 'n1', at = '3s' }]".to_owned(),
+            "had no effect",
+        ),
         (
             pause("3s") + "[network]\nlatency = '10ms'",
             "only some of the faults",
@@ -284,6 +289,24 @@ fn fault_after_the_values_have_spread_is_not_claimed() {
             .join(" ");
         assert!(text.contains(expected), "{schedule}\n{search}");
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn late_fault_that_loses_values_is_claimed() {
+    // The partition starts after the last delivery, because it drops all later messages.
+    let project = Project::new();
+    project.write_node("node", "flood");
+    project.write(
+        "late.toml",
+        "fault = [{ kind = 'partition', targets = 'n1', at = '1100ms' }]",
+    );
+    let search = project.run(
+        "lab threshold --bin ./node --vary k=1..2 --node-count 2 --target 80% --trials 100 \
+         --latency 300ms --faults late.toml -- {k}",
+    );
+    assert_ne!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+    assert!(!search.stdout.contains("no effect"), "{search}");
 }
 
 #[test]

@@ -394,6 +394,9 @@ fn schedule_that_a_trial_would_change_is_refused() {
         let error = with_schedule(schedule, "strategy = 'flood'\nhorizon = '5s'").unwrap_err();
         assert!(error.message().contains(expected), "{error}");
     }
+
+    let lasting = "[[fault]]\nkind = 'loss'\nprobability = '10%'\nfor = '1h'";
+    assert!(with_schedule(lasting, "strategy = 'flood'").is_ok());
 }
 
 #[test]
