@@ -653,8 +653,8 @@ impl Cell {
         self.registry
             .build_for_lab(&self.strategy, conditions.neighbors)?;
 
-        // A fault that outlasts the horizon counts as permanent. That is what `for = "1h"` means, but
-        // a user who sets a short horizon to save time does not mean to change the faults.
+        // Reject a `horizon` that the user has set if it cuts a fault short, because that fault would
+        // count as permanent. Beyond the default horizon, as with `for = "1h"`, that is intended.
         let faults = self
             .draw_faults(Seed(0))?
             .unwrap_or_default()
@@ -721,7 +721,7 @@ pub enum CellError {
         /// The time from the first broadcast to the last.
         span: Duration,
     },
-    /// The faults that end go on until this time, which is not before the horizon.
+    /// A fault lasts until this time, which is not before the horizon.
     #[error(
         "the faults go on for {}, so `horizon` must be longer to let the nodes catch up",
         exact_duration(*.0)

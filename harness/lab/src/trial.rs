@@ -72,7 +72,7 @@ pub struct Trial {
     /// `true` if a fault was active while a rumor was spreading, made a node forget a rumor, or was
     /// a `restart`.
     pub met_fault: bool,
-    /// `true` if that holds for each fault. Of a fault that recurs, one occurrence is enough.
+    /// `true` if that holds for each [group of faults](crate::effect::fault_groups).
     pub met_every_fault: bool,
     /// The reason why the trial ended.
     pub end_reason: EndReason,

@@ -86,8 +86,8 @@ pub(super) fn met_faults(
     let was_met = |fault: &&FaultRecord| {
         let is_in_time = fault.start.is_some_and(|start| start <= spread);
         let restarts = fault.scope.action.terminates() && fault.end.is_some();
-        // A later fault on messages may be the very reason why a value stopped spreading.
-        let may_have_lost = report.validity != Validity::Valid && fault.on_links;
+        // A later fault may be the very reason why a value stopped spreading.
+        let may_have_lost = report.validity != Validity::Valid;
         fault.affected > 0 && (is_in_time || restarts || may_have_lost)
     };
     let met: BTreeSet<usize> = report

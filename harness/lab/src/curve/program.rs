@@ -59,8 +59,8 @@ pub struct ProgramRun {
     /// `true` if a node sent a message to another node that is not its neighbor.
     pub left_topology: bool,
     /// `true` if the schedule set conditions of the network, or a fault affected a node or a message
-    /// while values were spreading. A later fault counts if it restarts a node, or if it affected
-    /// messages and values were lost.
+    /// while values were spreading. A later fault counts if it restarts a node, or if values
+    /// were lost.
     pub met_fault: bool,
     /// `true` if that holds for each [group of faults](crate::effect::fault_groups).
     pub met_every_fault: bool,

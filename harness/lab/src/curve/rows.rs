@@ -54,7 +54,7 @@ pub(super) struct Figures {
 }
 
 impl Figures {
-    fn of(runs: &[ProgramRun]) -> Figures {
+    pub(super) fn of(runs: &[ProgramRun]) -> Figures {
         let reached_all = reached_all(runs);
         let messages: Option<u64> = runs.iter().map(|run| run.messages).sum();
         Figures {

@@ -227,7 +227,7 @@ impl Curve {
             timers: true,
             ..Activity::default()
         };
-        for run in self.all_runs() {
+        for run in self.most_reliable_runs() {
             activity.faults |= run.met_fault;
             activity.every_fault.record(run.met_every_fault);
         }
@@ -236,6 +236,15 @@ impl Curve {
 
     fn all_runs(&self) -> impl Iterator<Item = &ProgramRun> {
         self.runs.values().flatten()
+    }
+
+    /// Returns the runs of the setting that lost the fewest values. They show best whether the
+    /// faults came in time, because a run that loses values counts every fault as met.
+    fn most_reliable_runs(&self) -> &[ProgramRun] {
+        let share = |runs: &[ProgramRun]| Figures::of(runs).share();
+        let settings = self.runs.values().map(Vec::as_slice);
+        let best = settings.max_by(|first, second| share(first).total_cmp(&share(second)));
+        best.unwrap_or_default()
     }
 
     /// Returns the longest wait of any run.
@@ -458,8 +467,10 @@ impl Curve {
     fn describe_faults(&self) -> Option<String> {
         let file = self.cell().faults.as_ref()?;
         let name = &file.name;
-        if !self.all_runs().any(|run| run.met_fault) {
-            return Some(format!("The faults of {name} had no effect on any run."));
+        if !self.most_reliable_runs().iter().any(|run| run.met_fault) {
+            return Some(format!(
+                "The faults of {name} had no effect on the most reliable setting."
+            ));
         }
 
         let mut text = format!("The faults of {name} are timed from the first broadcast.");
