@@ -1,6 +1,5 @@
 //! The inputs of a run in the form that shrinking edits.
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -188,20 +187,22 @@ fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
 /// The part of a cluster that is down, from the least to the most severe.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outage {
-    Minority,
-    /// No majority is running, but every majority still has a running node.
-    Half,
+    /// Every majority still has a running node.
+    AtMostHalf,
+    /// Half of the nodes never come back, so no majority can answer again.
+    HalfForGood,
     Majority,
     All,
 }
 
 impl Outage {
     fn new(down: usize, nodes: usize) -> Outage {
-        match (2 * down).cmp(&nodes) {
-            Ordering::Less => Outage::Minority,
-            Ordering::Equal => Outage::Half,
-            Ordering::Greater if down < nodes => Outage::Majority,
-            Ordering::Greater => Outage::All,
+        if down == nodes {
+            Outage::All
+        } else if 2 * down > nodes {
+            Outage::Majority
+        } else {
+            Outage::AtMostHalf
         }
     }
 }
@@ -280,10 +281,14 @@ impl FailingRun {
                     && fault.end.is_none_or(|end| time <= end)
             })
         };
+        let count_down = |time| nodes.iter().filter(|node| is_down(node, time)).count();
 
         let starts = faults.iter().filter_map(|fault| fault.start);
-        let counts = starts.map(|time| nodes.iter().filter(|node| is_down(node, time)).count());
-        Outage::new(counts.max().unwrap_or(0), nodes.len())
+        let outage = Outage::new(starts.map(count_down).max().unwrap_or(0), nodes.len());
+        if 2 * count_down(Time::MAX) >= nodes.len() {
+            return outage.max(Outage::HalfForGood);
+        }
+        outage
     }
 
     /// Returns the part of the cluster that faults took down at any time.

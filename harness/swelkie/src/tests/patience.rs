@@ -518,7 +518,11 @@ impl Node for NeedsPeer {
 fn cluster_is_not_shrunk_to_one_that_never_works() {
     let store = tempfile::tempdir().unwrap();
     let options = options::<NeedsPeer>();
-    let mut spec = restarts(1).node_count(3).store(store.path()).build();
+
+    // Kill all nodes, because shrinking would otherwise keep a second node as a survivor.
+    let kill = "fault = [{ kind = 'kill', targets = 'all', at = '1s', for = '10ms' }]";
+    let spec = restarts(0).faults(swelkie_faults::parse("faults", kill).unwrap());
+    let mut spec = spec.node_count(3).store(store.path()).build();
     spec.workload = Some("echo".into());
     let report = options.harness.run(&spec).unwrap();
 
