@@ -127,8 +127,9 @@ fn check_repairs(flags: &str, schedule: &str, broken: &str, correct: &[String]) 
         .find(|test| project.run(&format!("{test} {broken}")).status == 1)
         .unwrap_or_else(|| panic!("{broken} passes {flags}"));
 
-    // The budget is so large that the result does not depend on the speed of the machine.
-    let shrink = project.run("shrink --budget 1h");
+    // Stay within the five minutes that a test gives each command. Only the largest runs of Raft use
+    // up this budget, and a run that is shrunk only in part must give a fair test too.
+    let shrink = project.run("shrink --budget 3m");
     let file = shrink.fact("regression").rsplit(' ').next().unwrap();
     let context = format!("{original} {broken}\n{}", project.read(file));
     let relapse = project.run(&format!("suite {file} --no-store --fail-fast"));
