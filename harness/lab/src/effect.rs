@@ -4,12 +4,12 @@
 //! A result that is labeled with such a condition would be misread, so every table, sentence and
 //! chart marks the condition.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::BitOrAssign;
 
-use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
-use swelkie_faults::{Origin, Schedule};
+use swelkie_faults::{FaultKind, Origin, Schedule};
 use swelkie_protocol::Seed;
 use swelkie_workloads::topology::Shape;
 
@@ -25,16 +25,20 @@ const MIN_SHARE_WITH_FAULTS: f64 = 0.1;
 /// or the random faults of one kind. A trial must meet one fault of each group.
 #[must_use]
 pub fn fault_groups(schedule: &Schedule) -> Vec<Vec<usize>> {
-    let first = |group: &[usize]| &schedule.faults[group[0]];
-    let (random, mut groups): (Vec<_>, Vec<_>) = schedule
-        .repeats()
-        .into_iter()
-        .partition(|group| first(group).origin == Origin::Random);
-
-    let by_kind = random
-        .into_iter()
-        .into_group_map_by(|group| first(group).scope.action);
-    groups.extend(by_kind.into_values().map(|same_kind| same_kind.concat()));
+    let mut groups = Vec::new();
+    let mut random: BTreeMap<FaultKind, Vec<usize>> = BTreeMap::new();
+    for repeats in schedule.repeats() {
+        let fault = &schedule.faults[repeats[0]];
+        if fault.origin == Origin::Random {
+            random
+                .entry(fault.scope.action)
+                .or_default()
+                .extend(repeats);
+        } else {
+            groups.push(repeats);
+        }
+    }
+    groups.extend(random.into_values());
     groups
 }
 
