@@ -17,6 +17,7 @@
 //! candidate is always retried, because it may fail only intermittently.
 
 mod messages;
+mod outage;
 mod recording;
 mod reduce;
 mod regression;

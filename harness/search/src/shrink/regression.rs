@@ -6,10 +6,11 @@
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use swelkie_checkers::{History, ValueTable, canonical};
-use swelkie_faults::{Action, Fault, Pattern, ScheduledOperation};
+use swelkie_checkers::{History, ValueTable, canonical, stats};
+use swelkie_faults::{Pattern, ScheduledOperation};
 use swelkie_workloads::{FinalState, GeneratorContext, registry};
 
+use super::outage::is_permanent;
 use super::setup::{FailingRun, Setup};
 use super::times::round_up;
 
@@ -120,9 +121,9 @@ fn closing_requests(failing: &FailingRun) -> Option<Vec<ScheduledOperation>> {
     // Add no requests if each node has its own copy, and an acknowledged value may have been lost.
     // A node that never resends that value could pass, by sending it along with a later one.
     let has_own_copies = spec.workload_properties().final_state == Some(FinalState::PerNode);
-    let has_written = writes
+    let has_written = stats::function_counts(&failing.report.metrics)
         .iter()
-        .any(|write| failing.counter(&format!("ops.{}.ok", write.f)) > 0);
+        .any(|counts| counts.ok > 0 && writes.iter().any(|write| write.f == counts.function));
     if has_own_copies && has_written {
         return None;
     }
@@ -142,10 +143,6 @@ fn closing_requests(failing: &FailingRun) -> Option<Vec<ScheduledOperation>> {
         requests.push(request);
     }
     Some(requests)
-}
-
-fn is_permanent(fault: &Fault) -> bool {
-    matches!(fault.action, Action::Process { forever: true, .. })
 }
 
 fn stays_down(failing: &FailingRun, node: &str) -> bool {

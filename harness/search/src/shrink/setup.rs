@@ -8,7 +8,6 @@ use std::time::Duration;
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_faults::{Fault, Participants, ResolvedFaults, ScheduledOperation};
 use swelkie_network::Latency;
-use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{InputFile, RunSpec, UsageError};
@@ -184,29 +183,6 @@ fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
         .filter(|mean| !mean.is_zero())
 }
 
-/// The part of a cluster that is down, from the least to the most severe.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Outage {
-    /// Every majority still has a running node.
-    AtMostHalf,
-    /// Half of the nodes never come back, so no majority can answer again.
-    HalfForGood,
-    Majority,
-    All,
-}
-
-impl Outage {
-    fn new(down: usize, nodes: usize) -> Outage {
-        if down == nodes {
-            Outage::All
-        } else if 2 * down > nodes {
-            Outage::Majority
-        } else {
-            Outage::AtMostHalf
-        }
-    }
-}
-
 /// A run that failed.
 ///
 /// It is displayed as its size, such as `7 faults, 5 nodes, 200 operations, 10ms latency`.
@@ -270,46 +246,9 @@ impl FailingRun {
         records.filter(|record| record.scheduled_name() == fault.name)
     }
 
-    /// Returns the largest part of the cluster that faults took down at the same time.
-    pub(super) fn worst_outage(&self) -> Outage {
-        let nodes = self.setup.spec.nodes();
-        let faults = &self.report.faults;
-        let is_down = |node: &str, time: Time| {
-            faults.iter().any(|fault| {
-                fault.scope.terminates(node)
-                    && fault.start.is_some_and(|start| start <= time)
-                    && fault.end.is_none_or(|end| time <= end)
-            })
-        };
-        let count_down = |time| nodes.iter().filter(|node| is_down(node, time)).count();
-
-        let starts = faults.iter().filter_map(|fault| fault.start);
-        let outage = Outage::new(starts.map(count_down).max().unwrap_or(0), nodes.len());
-        if 2 * count_down(Time::MAX) >= nodes.len() {
-            return outage.max(Outage::HalfForGood);
-        }
-        outage
-    }
-
-    /// Returns the part of the cluster that faults took down at any time.
-    pub(super) fn combined_outage(&self) -> Outage {
-        let nodes = self.setup.spec.nodes();
-        let was_down = |node: &&String| {
-            let mut faults = self.report.faults.iter();
-            faults.any(|fault| fault.scope.terminates(node) && fault.start.is_some())
-        };
-        Outage::new(nodes.iter().filter(was_down).count(), nodes.len())
-    }
-
     /// Returns the number of operations, including the final reads.
     pub(super) fn operation_count(&self) -> u64 {
-        self.counter("ops.count")
-    }
-
-    /// Returns the value of the metric with this `name`, or 0 if the run lacks it.
-    pub(super) fn counter(&self, name: &str) -> u64 {
-        let count = self.report.metrics.get(name);
-        count.map_or(0, |count| count.as_f64() as u64)
+        self.report.metrics.count_of("ops.count")
     }
 
     /// Returns the time after the start of operations at which `fault` first started.

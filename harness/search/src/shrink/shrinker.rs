@@ -8,7 +8,7 @@ use swelkie_checkers::AnomalyKind;
 use super::messages::{self, Sources};
 use super::setup::{FailingRun, Setup};
 use super::trials::{ATTEMPTS, Confirmation, Goal, Trials};
-use super::{reduce, regression, times};
+use super::{outage, reduce, regression, times};
 
 /// The size up to which a run is not worth a [thorough](Effort::THOROUGH) search.
 const SMALL_FAULTS: usize = 3;
@@ -372,8 +372,7 @@ impl Shrinker<'_> {
 
     /// Returns `true` if the `smaller` cluster may fail for another reason than the `larger` one.
     fn has_another_problem(self, smaller: &FailingRun, larger: &FailingRun) -> bool {
-        // A correct node may need a running majority, or keep its only other copies on its peers.
-        if smaller.worst_outage() > larger.worst_outage() {
+        if outage::is_worse(smaller, larger) {
             return true;
         }
 
