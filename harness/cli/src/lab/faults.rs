@@ -10,11 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::RngExt as _;
-use swelkie::{FaultKind, Report, Seed, Validity};
+use swelkie::{FaultKind, Report, Seed};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_faults::{Action, Fault, Schedule};
 use swelkie_lab::cell::Cell;
+use swelkie_lab::curve::MetFaults;
 use swelkie_lab::effect::fault_groups;
 use swelkie_protocol::Time;
 use swelkie_protocol::units::{HumanDuration, Percentage};
@@ -72,22 +73,23 @@ pub(super) fn has_faults(document: &Document) -> bool {
     !document.fault.is_empty() || document.random.is_some()
 }
 
-/// Returns, for each [group of faults](fault_groups) in `schedule`, whether the values of a run
-/// [met](swelkie_lab::curve::ProgramRun::met_fault) it. The conditions of the network are one more
-/// group, if the schedule of `cell` sets them. The broadcasts took the time `load`.
+/// Returns how many of the faults in `schedule` a run has met. Its broadcasts took the time `load`.
 pub(super) fn met_faults(
     cell: &Cell,
     schedule: &Schedule,
     report: &Report,
     load: Duration,
-) -> Vec<bool> {
+) -> MetFaults {
     let last_broadcast = report.milestones.zero.unwrap_or_default() + load;
     let spread = last_broadcast.max(Time(report.last_gossip.learned.unwrap_or(0)));
     let was_met = |fault: &&FaultRecord| {
         let is_in_time = fault.start.is_some_and(|start| start <= spread);
         let restarts = fault.scope.action.terminates() && fault.end.is_some();
-        // A later fault may be the very reason why a value stopped spreading.
-        let may_have_lost = report.validity != Validity::Valid;
+        // A later fault may be the very reason why a value stopped spreading. Rule that out only if
+        // the records show another reason for every lost value.
+        let mut causes = report.causes.iter();
+        let may_have_lost =
+            causes.any(|cause| cause.reason.is_none() || cause.faults.contains(&fault.name));
         fault.affected > 0 && (is_in_time || restarts || may_have_lost)
     };
     let met: BTreeSet<usize> = report
@@ -106,7 +108,14 @@ pub(super) fn met_faults(
     {
         groups.push(true);
     }
-    groups
+
+    if !groups.contains(&true) {
+        MetFaults::None
+    } else if groups.contains(&false) {
+        MetFaults::Some
+    } else {
+        MetFaults::All
+    }
 }
 
 /// Returns how many of the `broadcasts` of a run were not accepted because their node was down or

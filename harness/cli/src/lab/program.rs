@@ -21,7 +21,7 @@ use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
-use swelkie_lab::curve::{Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
+use swelkie_lab::curve::{MetFaults, Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
 use swelkie_lab::estimate::format_significant;
 use swelkie_lab::threshold::placeholder;
 use swelkie_protocol::units::{HumanDuration, exact_duration};
@@ -338,7 +338,7 @@ impl Program for NodeProgram {
             after_heal,
         };
         let met_faults = faults::met_faults(cell, &schedule, &report, self.load());
-        let Some(run) = measure(&report, wait, &met_faults, &stopped, excused) else {
+        let Some(run) = measure(&report, wait, met_faults, &stopped, excused) else {
             let assignment = format!("{}={value}", self.parameter);
             return Err(Box::new(FailedRun { assignment, spec }));
         };
@@ -360,12 +360,11 @@ struct Wait {
 }
 
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
-/// `met_faults` is the result of [`faults::met_faults`]. `excused` is the number of values that a
-/// fault kept the nodes from accepting.
+/// `excused` is the number of values that a fault kept the nodes from accepting.
 fn measure(
     report: &Report,
     wait: Wait,
-    met_faults: &[bool],
+    met_faults: MetFaults,
     stopped: &StoppedNodes,
     excused: u64,
 ) -> Option<ProgramRun> {
@@ -400,8 +399,7 @@ fn measure(
         median_time: report.time_to_all(None, "p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
-        met_fault: met_faults.contains(&true),
-        met_every_fault: met_faults.contains(&true) && !met_faults.contains(&false),
+        met_faults,
         has_stopped_nodes: !stopped.is_empty(),
         wait: total_wait,
         work: report.run.events.total,

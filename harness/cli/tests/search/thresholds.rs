@@ -293,6 +293,24 @@ fn fault_after_the_values_have_spread_is_not_claimed() {
 
 #[test]
 #[ignore = "slow"]
+fn late_fault_is_not_claimed_for_values_that_died_out_before_it() {
+    // Both settings lose values, and the pause comes long after the last message.
+    let project = Project::new();
+    project.write_node("node", "sample:fanout=$1");
+    project.write(
+        "late.toml",
+        "fault = [{ kind = 'pause', targets = 'n1', at = '3s', for = '1s' }]",
+    );
+    let search = project.run(
+        "lab threshold --bin ./node --vary k=1..2 --node-count 6 --topology total --target 50% \
+         --trials 200 --faults late.toml -- {k}",
+    );
+    assert_ne!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+    assert!(search.stdout.contains("had no effect on k=2"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn late_fault_that_loses_values_is_claimed() {
     // The partition starts after the last delivery, because it drops all later messages.
     let project = Project::new();

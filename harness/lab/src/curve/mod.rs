@@ -38,7 +38,7 @@ use baselines::{Baselines, Obstacle};
 
 pub use baselines::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 pub(crate) use comparison::{CostCurves, Performance};
-pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+pub use program::{MetFaults, Program, ProgramError, ProgramRun, VALUES_PER_RUN};
 pub use summary::{Rematch, write_csv};
 
 /// The question that a curve answers: which settings of a parameter are enough?

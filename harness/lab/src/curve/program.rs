@@ -58,18 +58,29 @@ pub struct ProgramRun {
     pub is_spreading: bool,
     /// `true` if a node sent a message to another node that is not its neighbor.
     pub left_topology: bool,
-    /// `true` if the schedule set conditions of the network, or a fault affected a node or a message
-    /// while values were spreading. A later fault counts if it restarts a node, or if values
-    /// were lost.
-    pub met_fault: bool,
-    /// `true` if that holds for each [group of faults](crate::effect::fault_groups).
-    pub met_every_fault: bool,
+    /// The faults that may have changed the outcome.
+    pub met_faults: MetFaults,
     /// `true` if faults stopped a node for good. Values need not reach such a node.
     pub has_stopped_nodes: bool,
     /// The time from the end of the broadcasts to the final reads.
     pub wait: Duration,
     /// The cost of the run in events and system calls.
     pub work: u64,
+}
+
+/// How many of the [groups of faults](crate::effect::fault_groups) a run has *met*.
+///
+/// A run meets a fault that affects a node or a message while values are spreading. A later fault
+/// counts if it restarts a node, or if it may be the reason why a value was lost. The conditions
+/// that a schedule sets for the network are one more group, which every run meets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetFaults {
+    /// The run has met no fault, or there are none.
+    None,
+    /// The run has met some groups, and missed others.
+    Some,
+    /// The run has met a fault of each group.
+    All,
 }
 
 /// Executes the runs with the given numbers in parallel. Returns their outcomes in that order, at

@@ -16,7 +16,7 @@ use super::baselines::Obstacle;
 use super::comparison::{compared, format_messages};
 use super::rows::{Figures, Row, Side, around, borders, cheapest, tail};
 use super::steps::Step;
-use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
+use super::{Curve, MetFaults, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::effect::Activity;
 use crate::experiment::conclusion::{describe_conditions, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
@@ -220,31 +220,27 @@ impl Curve {
         format!("{nodes}, target {}", exact_fraction(self.target()))
     }
 
-    /// Describes the conditions, as in `On a grid of 25 nodes`.
+    /// Describes the conditions, as in `On a grid of 25 nodes`. The faults count only if they had an
+    /// effect on the setting that [stands for the program](compared).
     pub(crate) fn setting(&self) -> String {
         let cell = self.question.sampling.candidate_cell(0);
         let mut activity = Activity {
             timers: true,
             ..Activity::default()
         };
-        for run in self.most_reliable_runs() {
-            activity.faults |= run.met_fault;
-            activity.every_fault.record(run.met_every_fault);
+        if let Some(row) = compared(&self.rows()) {
+            for run in &self.runs[&row.candidate] {
+                activity.faults |= run.met_faults != MetFaults::None;
+                activity
+                    .every_fault
+                    .record(run.met_faults == MetFaults::All);
+            }
         }
         describe_conditions(&cell, &cell.ineffective_conditions(activity))
     }
 
     fn all_runs(&self) -> impl Iterator<Item = &ProgramRun> {
         self.runs.values().flatten()
-    }
-
-    /// Returns the runs of the setting that lost the fewest values. They show best whether the
-    /// faults came in time, because a run that loses values counts every fault as met.
-    fn most_reliable_runs(&self) -> &[ProgramRun] {
-        let share = |runs: &[ProgramRun]| Figures::of(runs).share();
-        let settings = self.runs.values().map(Vec::as_slice);
-        let best = settings.max_by(|first, second| share(first).total_cmp(&share(second)));
-        best.unwrap_or_default()
     }
 
     /// Returns the longest wait of any run.
@@ -467,21 +463,25 @@ impl Curve {
     fn describe_faults(&self) -> Option<String> {
         let file = self.cell().faults.as_ref()?;
         let name = &file.name;
-        if !self.most_reliable_runs().iter().any(|run| run.met_fault) {
-            return Some(format!(
-                "The faults of {name} had no effect on the most reliable setting."
-            ));
+        let rows = self.rows();
+        let row = compared(&rows)?;
+        let runs = &self.runs[&row.candidate];
+        if runs.iter().all(|run| run.met_faults == MetFaults::None) {
+            let setting = self.label(row);
+            return Some(format!("The faults of {name} had no effect on {setting}."));
         }
 
+        let tables = &file.spec.document().fault;
+        let has_kills = tables.iter().any(|table| table.kind.get_ref().terminates());
         let mut text = format!("The faults of {name} are timed from the first broadcast.");
         if self.all_runs().any(|run| run.has_stopped_nodes) {
             text += " A node that goes down and never comes back does not have to get the values, so \
                      \"all nodes\" means the nodes that are still running.";
-        } else if self.rows().iter().all(|row| row.leaning == Side::Short) {
+        } else if has_kills && rows.iter().all(|row| row.leaning == Side::Short) {
             text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
         }
 
-        let has_lasting_link_fault = file.spec.document().fault.iter().any(|table| {
+        let has_lasting_link_fault = tables.iter().any(|table| {
             !table.kind.get_ref().targets_processes()
                 && table.duration.is_none()
                 && table.until.is_none()
