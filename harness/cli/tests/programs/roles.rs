@@ -115,7 +115,8 @@ fn suite_lists_the_nodes_of_a_role() {
 #[ignore = "slow"]
 fn shrinking_removes_nodes_from_their_roles() {
     let project = tiers("[ $SWELKIE_INCARNATION = 0 ] || exit 3");
-    let kill = r#"{ kind = "restart", targets = "web1", at = "200ms" }"#;
+    // Restart both frontends. If only one restarted, shrinking would keep the other for a majority.
+    let kill = r#"{ kind = "restart", targets = "web", at = "200ms" }"#;
     let run = simulate(&project, kill, "--time-limit 0.5 --recovery 1");
     assert_eq!(run.status, 1, "{run}");
 

@@ -3,9 +3,11 @@
 //! A correct node may need a running majority, or keep its only other copies on its peers.
 //! Shrinking must therefore not make an outage worse, or the repaired program would fail too.
 
+use std::cmp::Ordering;
+
 use itertools::Itertools as _;
 use swelkie_engine::FaultRecord;
-use swelkie_faults::{Action, Fault, FaultKind};
+use swelkie_faults::{Action, Fault, ProcessFault, Termination};
 use swelkie_protocol::Time;
 
 use super::setup::FailingRun;
@@ -13,70 +15,84 @@ use super::setup::FailingRun;
 /// A part of a cluster, from the smallest to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Share {
-    /// Every majority has a node outside this part.
-    AtMostHalf,
+    /// Less than half, so that the other nodes are a majority.
+    Minority,
+    Half,
     Majority,
     All,
 }
 
 impl Share {
     fn new(part: usize, nodes: usize) -> Share {
-        if part == nodes {
-            Share::All
-        } else if 2 * part > nodes {
-            Share::Majority
-        } else {
-            Share::AtMostHalf
+        match (2 * part).cmp(&nodes) {
+            Ordering::Less => Share::Minority,
+            Ordering::Equal => Share::Half,
+            Ordering::Greater if part < nodes => Share::Majority,
+            Ordering::Greater => Share::All,
         }
     }
 }
 
-/// What a fault does to each of its nodes.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Kind {
-    action: FaultKind,
-    wipe: Option<bool>,
+/// What a node loses when a fault takes it down. Each loss includes the ones before it.
+///
+/// A program may survive a small loss on all nodes, but a large one only on a minority. For example,
+/// it may survive a restart of all nodes, but not a wipe of all their disks.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Loss {
+    /// The node is unavailable for a while, but can save its state first.
+    Availability,
+    Memory,
+    UnsyncedFiles,
+    SyncedFiles,
+    /// The node never comes back.
+    Node,
 }
 
-impl Kind {
-    fn of(fault: &Fault) -> Kind {
-        let action = fault.scope.action;
-        match fault.action {
-            Action::Process { wipe, .. } => Kind { action, wipe },
-            _ => Kind { action, wipe: None },
-        }
+impl Loss {
+    /// Returns what this `fault` of the `run` takes from a node, or `None` if the node stays up.
+    fn of(fault: &Fault, run: &FailingRun) -> Option<Loss> {
+        let Action::Process {
+            fault,
+            forever,
+            wipe,
+            ..
+        } = &fault.action
+        else {
+            return None;
+        };
+        let wipes = wipe.or(run.setup.spec.wipe) == Some(true);
+        Some(match fault.termination()? {
+            _ if *forever => Loss::Node,
+            _ if wipes || matches!(fault, ProcessFault::Corrupt(_)) => Loss::SyncedFiles,
+            Termination::PowerLoss(_) => Loss::UnsyncedFiles,
+            Termination::Forced => Loss::Memory,
+            Termination::Graceful => Loss::Availability,
+        })
+    }
+
+    /// Returns the different losses that the faults of the `run` cause.
+    fn all_of(run: &FailingRun) -> impl Iterator<Item = Loss> {
+        let faults = run.setup.scheduled_faults().iter();
+        faults.filter_map(|fault| Loss::of(fault, run)).unique()
     }
 }
 
-/// The nodes that some of the faults of a run took down.
-pub(super) struct Outage {
+/// The nodes that suffered at least a certain [`Loss`].
+struct Outage {
     /// The largest part of the cluster that was down at the same time.
     at_once: Share,
     /// The part that was down at any time.
     in_total: Share,
-    /// `true` if at least half of the nodes never come back, so that no majority can answer again.
-    loses_majority: bool,
 }
 
 impl Outage {
-    /// Measures the outage that all faults of the `run` caused together.
-    pub(super) fn of(run: &FailingRun) -> Outage {
-        Outage::of_kind(run, None)
-    }
-
-    /// Measures the outage that the faults of one `kind` caused, or that of all faults for `None`.
-    fn of_kind(run: &FailingRun, kind: Option<Kind>) -> Outage {
-        let mut records = Vec::new();
-        let mut permanent = Vec::new();
+    fn measure(run: &FailingRun, loss: Loss) -> Outage {
         let faults = run.setup.scheduled_faults().iter();
-        for fault in faults.filter(|fault| kind.is_none_or(|kind| kind == Kind::of(fault))) {
-            for record in run.records(fault).filter(|record| record.start.is_some()) {
-                records.push(record);
-                if is_permanent(fault) {
-                    permanent.push(record);
-                }
-            }
-        }
+        let records: Vec<&FaultRecord> = faults
+            .filter(|fault| Loss::of(fault, run) >= Some(loss))
+            .flat_map(|fault| run.records(fault))
+            .filter(|record| record.start.is_some())
+            .collect();
 
         let nodes = run.setup.spec.nodes();
         let down_at = |time: Time| {
@@ -90,30 +106,23 @@ impl Outage {
         Outage {
             at_once: Share::new(starts.map(down_at).max().unwrap_or(0), nodes.len()),
             in_total: Share::new(count_down(&nodes, &records), nodes.len()),
-            loses_majority: 2 * count_down(&nodes, &permanent) >= nodes.len(),
         }
-    }
-
-    /// Returns `true` if the outage would be worse if all its nodes went down at the same time.
-    pub(super) fn is_staggered(&self) -> bool {
-        self.in_total > self.at_once
-    }
-
-    fn exceeds(&self, other: &Outage) -> bool {
-        self.at_once > other.at_once
-            || self.in_total > other.in_total
-            || (self.loses_majority && !other.loses_majority)
     }
 }
 
-/// Returns `true` if the faults take down more of the `smaller` cluster than of the `larger` one.
-///
-/// The faults are compared all together, and also by kind. For example, a program may survive a
-/// restart of all nodes, but not a wipe of all their disks.
+/// Returns `true` if some loss hits a larger part of the `smaller` cluster than of the `larger` one.
 pub(super) fn is_worse(smaller: &FailingRun, larger: &FailingRun) -> bool {
-    let kinds = smaller.setup.scheduled_faults().iter().map(Kind::of);
-    let mut groups = kinds.unique().map(Some).chain([None]);
-    groups.any(|kind| Outage::of_kind(smaller, kind).exceeds(&Outage::of_kind(larger, kind)))
+    Loss::all_of(smaller).any(|loss| {
+        let before = Outage::measure(larger, loss);
+        let after = Outage::measure(smaller, loss);
+        after.at_once > before.at_once || after.in_total > before.in_total
+    })
+}
+
+/// Returns `true` if an outage of the `run` would be worse if its nodes went down at the same time.
+pub(super) fn is_staggered(run: &FailingRun) -> bool {
+    let mut outages = Loss::all_of(run).map(|loss| Outage::measure(run, loss));
+    outages.any(|outage| outage.in_total > outage.at_once)
 }
 
 /// Returns `true` if the nodes of `fault` never come back.
@@ -155,17 +164,25 @@ mod tests {
         }
     }
 
-    /// Returns the smallest size to which a cluster of five nodes with these `faults` may shrink.
-    fn fewest_nodes(faults: &[&str]) -> usize {
+    /// Returns a run of five nodes with these `faults`.
+    fn run_with(faults: &[&str]) -> FailingRun {
         let schedule = format!("fault = [{{ {} }}]", faults.join(" }, { "));
         let spec = RunSpec {
             faults: Some(InputFile::from_text("faults.toml", schedule).into()),
-            ..RunSpec::builder("broadcast").node_count(5).build()
+            ..RunSpec::builder("broadcast")
+                .bin("./node")
+                .sim(true)
+                .node_count(5)
+                .build()
         };
-        let original = run_of(Setup::plan(&spec, &Planner).unwrap());
+        run_of(Setup::plan(&spec, &Planner).unwrap())
+    }
 
+    /// Returns the smallest size to which a cluster of five nodes with these `faults` may shrink.
+    fn fewest_nodes(faults: &[&str]) -> usize {
+        let original = run_with(faults);
         let is_fair = |&size: &usize| {
-            let nodes = spec.nodes()[..size].to_vec();
+            let nodes = original.setup.spec.nodes()[..size].to_vec();
             let smaller = original.setup.spec.with_only(nodes).unwrap();
             let trial = original.setup.restricted_to(smaller).trial_spec();
             !is_worse(&run_of(Setup::plan(&trial, &Planner).unwrap()), &original)
@@ -176,32 +193,46 @@ mod tests {
     const KILL: &str = "kind = 'kill', targets = 'n0', at = '1s', for = '100ms'";
     const KILL_FOR_GOOD: &str = "kind = 'kill', targets = 'n0', at = '1s', forever = true";
     const KILL_ALL: &str = "kind = 'kill', targets = 'all', at = '500ms', for = '100ms'";
+    const WIPE: &str = "kind = 'kill', targets = 'n0', at = '1s', for = '100ms', wipe = true";
 
     #[test]
-    fn killed_node_keeps_a_peer() {
-        assert_eq!(fewest_nodes(&[KILL]), 2);
-        assert_eq!(fewest_nodes(&["kind = 'kill', targets = 'n0'"]), 2);
+    fn kill_of_a_minority_leaves_a_majority() {
+        assert_eq!(fewest_nodes(&[KILL]), 3);
+        assert_eq!(fewest_nodes(&[KILL_FOR_GOOD]), 3);
+        assert_eq!(fewest_nodes(&["kind = 'kill', targets = 'n0'"]), 3);
         assert_eq!(fewest_nodes(&["kind = 'pause', targets = 'n0'"]), 1);
     }
 
     #[test]
-    fn permanent_kill_leaves_a_majority() {
-        assert_eq!(fewest_nodes(&[KILL_FOR_GOOD]), 3);
+    fn kills_in_turn_add_up() {
+        let next = "kind = 'kill', targets = 'n1', at = '1200ms', for = '100ms'";
+        assert_eq!(fewest_nodes(&[KILL, next]), 5);
+    }
+
+    #[test]
+    fn small_loss_on_all_nodes_does_not_hide_a_larger_one() {
+        let stop_all = KILL_ALL.replace("kill", "stop");
+        let power = KILL.replace("kill", "power");
+        assert_eq!(fewest_nodes(&[KILL_ALL, KILL]), 1);
+        assert_eq!(fewest_nodes(&[&stop_all, KILL]), 3);
+        assert_eq!(fewest_nodes(&[KILL_ALL, &power]), 3);
+        assert_eq!(fewest_nodes(&[KILL_ALL, WIPE]), 3);
         assert_eq!(fewest_nodes(&[KILL_ALL, KILL_FOR_GOOD]), 3);
     }
 
     #[test]
-    fn kills_in_turn_spare_half_of_the_nodes() {
-        let next = "kind = 'kill', targets = 'n1', at = '1200ms', for = '100ms'";
-        assert_eq!(fewest_nodes(&[KILL, next]), 4);
+    fn disks_that_different_faults_destroy_add_up() {
+        for other in [&WIPE.replace("kill", "power"), KILL_FOR_GOOD] {
+            let other = other.replace("n0", "n1");
+            assert_eq!(fewest_nodes(&[KILL_ALL, WIPE, &other]), 5, "{other}");
+        }
     }
 
     #[test]
-    fn kill_of_all_nodes_does_not_hide_a_fault_that_loses_data() {
-        let wipe = format!("{KILL}, wipe = true");
-        let stop_all = KILL_ALL.replace("kill", "stop");
-        assert_eq!(fewest_nodes(&[KILL_ALL, KILL]), 1);
-        assert_eq!(fewest_nodes(&[KILL_ALL, &wipe]), 2);
-        assert_eq!(fewest_nodes(&[&stop_all, KILL]), 2);
+    fn kill_of_all_nodes_does_not_hide_wipes_in_turn() {
+        let second = WIPE.replace("n0", "n1").replace("1s", "2s");
+        let third = WIPE.replace("n0", "n2").replace("1s", "3s");
+        assert!(is_staggered(&run_with(&[KILL_ALL, WIPE, &second, &third])));
+        assert!(!is_staggered(&run_with(&[KILL_ALL, WIPE, &second])));
     }
 }

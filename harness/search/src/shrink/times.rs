@@ -7,7 +7,7 @@ use swelkie_faults::Action;
 use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
 
-use super::outage::Outage;
+use super::outage;
 use super::setup::{FailingRun, Setup};
 
 /// The shortest time limit that is worth trying.
@@ -54,7 +54,7 @@ pub(super) fn truncate(FailingRun { setup, report, .. }: &FailingRun) -> Vec<Set
 pub(super) fn compress(failing: &FailingRun) -> Vec<Setup> {
     // Keep the times if many nodes go down in turn. In quick succession, the kills would act like
     // one larger outage, because no correct node could copy its data again in between.
-    if Outage::of(failing).is_staggered() {
+    if outage::is_staggered(failing) {
         return Vec::new();
     }
 
