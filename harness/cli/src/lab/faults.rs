@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::RngExt as _;
-use swelkie::{FaultKind, Report, Seed};
+use swelkie::{FaultKind, Report, Seed, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_faults::{Action, Fault, Schedule};
@@ -84,13 +84,12 @@ pub(super) fn met_faults(
     let spread = last_broadcast.max(Time(report.last_gossip.learned.unwrap_or(0)));
     let was_met = |fault: &&FaultRecord| {
         let is_in_time = fault.start.is_some_and(|start| start <= spread);
-        let restarts = fault.scope.action.terminates() && fault.end.is_some();
-        // A later fault may be the very reason why a value stopped spreading. Rule that out only if
-        // the records show another reason for every lost value.
-        let mut causes = report.causes.iter();
-        let may_have_lost =
-            causes.any(|cause| cause.reason.is_none() || cause.faults.contains(&fault.name));
-        fault.affected > 0 && (is_in_time || restarts || may_have_lost)
+        // A later kill may make a node forget a value, or remove the only node that lacks it.
+        let terminates = fault.scope.action.terminates();
+        // A later fault may be the very reason why a value stopped spreading. It need not even touch
+        // the value, because it may drop a request for it.
+        let may_have_lost = report.validity != Validity::Valid;
+        fault.affected > 0 && (is_in_time || terminates || may_have_lost)
     };
     let met: BTreeSet<usize> = report
         .faults

@@ -24,6 +24,7 @@ use swelkie_lab::cell::{Cell, CellTopology};
 use swelkie_lab::curve::{MetFaults, Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
 use swelkie_lab::estimate::format_significant;
 use swelkie_lab::threshold::placeholder;
+use swelkie_protocol::Time;
 use swelkie_protocol::units::{HumanDuration, exact_duration};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
@@ -333,10 +334,8 @@ impl Program for NodeProgram {
             }
         };
 
-        let wait = Wait {
-            before_heal: spec.time_limit() - self.load(),
-            after_heal,
-        };
+        let planned_wait = spec.time_limit() - self.load() + after_heal;
+        let wait = wait(&report, self.load(), planned_wait);
         let met_faults = faults::met_faults(cell, &schedule, &report, self.load());
         let Some(run) = measure(&report, wait, met_faults, &stopped, excused) else {
             let assignment = format!("{}={value}", self.parameter);
@@ -351,19 +350,25 @@ impl Program for NodeProgram {
     }
 }
 
-/// The time from the end of the load to the final reads.
-#[derive(Clone, Copy)]
-struct Wait {
-    /// The part in which the faults continue.
-    before_heal: Duration,
-    after_heal: Duration,
+/// Returns the time from the end of the `load` to the final reads.
+///
+/// A run waits longer than `planned` if a fault has delayed messages. Only whole seconds of that
+/// extension count, so that the few milliseconds of the reads themselves do not show.
+fn wait(report: &Report, load: Duration, planned: Duration) -> Duration {
+    let planned_end = report.milestones.zero.unwrap_or_default() + load + planned;
+    planned + Duration::from_secs(end_of_reads(report).since(planned_end).as_secs())
+}
+
+/// Returns the time at which the final reads of a run had ended.
+fn end_of_reads(report: &Report) -> Time {
+    report.milestones.probed.unwrap_or(report.milestones.end)
 }
 
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
 /// `excused` is the number of values that a fault kept the nodes from accepting.
 fn measure(
     report: &Report,
-    wait: Wait,
+    wait: Duration,
     met_faults: MetFaults,
     stopped: &StoppedNodes,
     excused: u64,
@@ -384,9 +389,9 @@ fn measure(
 
     // The nodes count as still sending if they sent anything in the second half of the wait.
     // Looking only at the last instant would miss a node with a slow timer.
-    let total_wait = wait.before_heal + wait.after_heal;
-    let end = report.milestones.settled? + wait.after_heal;
-    let midpoint = end.0.saturating_sub(total_wait.as_nanos() as u64 / 2);
+    let midpoint = end_of_reads(report)
+        .0
+        .saturating_sub(wait.as_nanos() as u64 / 2);
     let is_late = |nanos: Option<u64>| nanos.is_some_and(|nanos| nanos > midpoint);
     let is_sending =
         is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
@@ -401,7 +406,7 @@ fn measure(
         left_topology: report.run.left_topology,
         met_faults,
         has_stopped_nodes: !stopped.is_empty(),
-        wait: total_wait,
+        wait,
         work: report.run.events.total,
     })
 }

@@ -270,10 +270,6 @@ fn fault_after_the_values_have_spread_is_not_claimed() {
     for (schedule, expected) in [
         (pause("3s"), "had no effect"),
         (
-            "fault = [{ kind = 'kill', targets = 'n1', at = '3s' }]".to_owned(),
-            "had no effect",
-        ),
-        (
             pause("3s") + "[network]\nlatency = '10ms'",
             "only some of the faults",
         ),
@@ -293,20 +289,30 @@ fn fault_after_the_values_have_spread_is_not_claimed() {
 
 #[test]
 #[ignore = "slow"]
-fn late_fault_is_not_claimed_for_values_that_died_out_before_it() {
-    // Both settings lose values, and the pause comes long after the last message.
+fn late_fault_that_changes_the_answer_is_claimed() {
     let project = Project::new();
-    project.write_node("node", "sample:fanout=$1");
-    project.write(
-        "late.toml",
-        "fault = [{ kind = 'pause', targets = 'n1', at = '3s', for = '1s' }]",
-    );
-    let search = project.run(
-        "lab threshold --bin ./node --vary k=1..2 --node-count 6 --topology total --target 50% \
-         --trials 200 --faults late.toml -- {k}",
-    );
-    assert_ne!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-    assert!(search.stdout.contains("had no effect on k=2"), "{search}");
+    project.write("lazy.py", include_str!("../nodes/lazy.py"));
+    project.write_node("skips", "broken-skips-n1");
+    for (program, fault, reached) in [
+        // The partition drops only requests, which contain no value.
+        ("python3 --n 2 -- lazy.py 2", "partition", "0%"),
+        // With k=1, the node loses half of the values before the partition, and then stays silent.
+        ("python3 --n 2 -- lazy.py {k}", "partition", "0%"),
+        // The kill removes the only node that lacks values.
+        ("./skips --n 3 --", "kill", "100%"),
+    ] {
+        project.write(
+            "late.toml",
+            &format!("fault = [{{ kind = '{fault}', targets = 'n1', at = '1500ms' }}]"),
+        );
+        let search = project.run(&format!(
+            "lab threshold --vary k=1..2 --target 80% --trials 400 --faults late.toml \
+             --bin {program} {{k}}"
+        ));
+        assert_eq!(row(&search.stdout, "k=2")[1], reached, "{search}");
+        assert!(search.stdout.contains("with the faults"), "{search}");
+        assert!(!search.stdout.contains("no effect"), "{search}");
+    }
 }
 
 #[test]
@@ -325,6 +331,23 @@ fn late_fault_that_loses_values_is_claimed() {
     );
     assert_ne!(row(&search.stdout, "k=2")[1], "100%", "{search}");
     assert!(!search.stdout.contains("no effect"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn answer_includes_the_wait_for_delayed_messages() {
+    let project = Project::new();
+    project.write_node("node", "flood");
+    project.write("slow.toml", "fault = [{ kind = 'slow', delay = '20s' }]");
+    let search = project.run(&format!("{SHORT_SEARCH} --faults slow.toml -- {{k}}"));
+
+    let seconds = search
+        .stdout
+        .split_whitespace()
+        .skip_while(|&word| word != "within")
+        .nth(1);
+    assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+    assert!(seconds.unwrap().parse::<f64>().unwrap() >= 20.0, "{search}");
 }
 
 #[test]

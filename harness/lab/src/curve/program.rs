@@ -71,7 +71,7 @@ pub struct ProgramRun {
 /// How many of the [groups of faults](crate::effect::fault_groups) a run has *met*.
 ///
 /// A run meets a fault that affects a node or a message while values are spreading. A later fault
-/// counts if it restarts a node, or if it may be the reason why a value was lost. The conditions
+/// counts if it takes a node down, or if the run has lost a value. The conditions
 /// that a schedule sets for the network are one more group, which every run meets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetFaults {

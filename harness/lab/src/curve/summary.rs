@@ -220,23 +220,33 @@ impl Curve {
         format!("{nodes}, target {}", exact_fraction(self.target()))
     }
 
-    /// Describes the conditions, as in `On a grid of 25 nodes`. The faults count only if they had an
-    /// effect on the setting that [stands for the program](compared).
+    /// Describes the conditions, as in `On a grid of 25 nodes`.
     pub(crate) fn setting(&self) -> String {
         let cell = self.question.sampling.candidate_cell(0);
+        let activity = self.activity(cheapest(&self.rows()));
+        describe_conditions(&cell, &cell.ineffective_conditions(activity))
+    }
+
+    /// Sums up the faults that the runs of one `row` have met, or those of all rows for `None`.
+    ///
+    /// If the answer recommends a setting, only the runs of that setting show whether it copes with
+    /// the faults. Otherwise, the answer is about all settings.
+    fn activity(&self, row: Option<&Row>) -> Activity {
         let mut activity = Activity {
             timers: true,
             ..Activity::default()
         };
-        if let Some(row) = compared(&self.rows()) {
-            for run in &self.runs[&row.candidate] {
-                activity.faults |= run.met_faults != MetFaults::None;
-                activity
-                    .every_fault
-                    .record(run.met_faults == MetFaults::All);
-            }
+        let runs = match row {
+            Some(row) => self.runs[&row.candidate].iter().collect_vec(),
+            None => self.all_runs().collect_vec(),
+        };
+        for run in runs {
+            activity.faults |= run.met_faults != MetFaults::None;
+            activity
+                .every_fault
+                .record(run.met_faults == MetFaults::All);
         }
-        describe_conditions(&cell, &cell.ineffective_conditions(activity))
+        activity
     }
 
     fn all_runs(&self) -> impl Iterator<Item = &ProgramRun> {
@@ -464,20 +474,21 @@ impl Curve {
         let file = self.cell().faults.as_ref()?;
         let name = &file.name;
         let rows = self.rows();
-        let row = compared(&rows)?;
-        let runs = &self.runs[&row.candidate];
-        if runs.iter().all(|run| run.met_faults == MetFaults::None) {
-            let setting = self.label(row);
+        let recommended = cheapest(&rows);
+        if !self.activity(recommended).faults {
+            let setting = recommended.map_or("any setting".to_owned(), |row| self.label(row));
             return Some(format!("The faults of {name} had no effect on {setting}."));
         }
 
         let tables = &file.spec.document().fault;
-        let has_kills = tables.iter().any(|table| table.kind.get_ref().terminates());
+        let has_short_kill = tables
+            .iter()
+            .any(|table| table.kind.get_ref().terminates() && table.duration.is_some());
         let mut text = format!("The faults of {name} are timed from the first broadcast.");
         if self.all_runs().any(|run| run.has_stopped_nodes) {
             text += " A node that goes down and never comes back does not have to get the values, so \
                      \"all nodes\" means the nodes that are still running.";
-        } else if has_kills && rows.iter().all(|row| row.leaning == Side::Short) {
+        } else if has_short_kill && rows.iter().all(|row| row.leaning == Side::Short) {
             text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
         }
 
