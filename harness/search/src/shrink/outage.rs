@@ -4,11 +4,13 @@
 //! Shrinking must therefore not make an outage worse, or the repaired program would fail too.
 
 use std::cmp::Ordering;
+use std::slice;
 
 use itertools::Itertools as _;
 use swelkie_engine::FaultRecord;
 use swelkie_faults::{Action, Fault, ProcessFault, Termination};
 use swelkie_protocol::Time;
+use swelkie_spec::Role;
 
 use super::setup::FailingRun;
 
@@ -69,12 +71,6 @@ impl Loss {
             Termination::Graceful => Loss::Availability,
         })
     }
-
-    /// Returns the different losses that the faults of the `run` cause.
-    fn all_of(run: &FailingRun) -> impl Iterator<Item = Loss> {
-        let faults = run.setup.scheduled_faults().iter();
-        faults.filter_map(|fault| Loss::of(fault, run)).unique()
-    }
 }
 
 /// The nodes that suffered at least a certain [`Loss`].
@@ -86,7 +82,8 @@ struct Outage {
 }
 
 impl Outage {
-    fn measure(run: &FailingRun, loss: Loss) -> Outage {
+    /// Measures the outage among the nodes of a `role`, or among all nodes for `None`.
+    fn measure(run: &FailingRun, loss: Loss, role: Option<&Role>) -> Outage {
         let faults = run.setup.scheduled_faults().iter();
         let records: Vec<&FaultRecord> = faults
             .filter(|fault| Loss::of(fault, run) >= Some(loss))
@@ -94,7 +91,12 @@ impl Outage {
             .filter(|record| record.start.is_some())
             .collect();
 
-        let nodes = run.setup.spec.nodes();
+        // Look up the role by its name, because it may come from a run with other nodes.
+        let spec = &run.setup.spec;
+        let mut nodes = spec.nodes();
+        nodes
+            .retain(|node| role.is_none_or(|role| spec.selects(slice::from_ref(&role.name), node)));
+
         let down_at = |time: Time| {
             let mut active = records.clone();
             active.retain(|record| {
@@ -110,18 +112,29 @@ impl Outage {
     }
 }
 
+/// Returns the arguments for [`Outage::measure`] that cover all outages of the `run`.
+///
+/// Each role is measured separately too. For example, one node out of three is a minority of the
+/// cluster, but it may be the only node of the database.
+fn measurements(run: &FailingRun) -> impl Iterator<Item = (Loss, Option<&Role>)> {
+    let faults = run.setup.scheduled_faults().iter();
+    let losses = faults.filter_map(|fault| Loss::of(fault, run)).unique();
+    let roles = run.setup.spec.roles().iter().map(Some).chain([None]);
+    losses.cartesian_product(roles)
+}
+
 /// Returns `true` if some loss hits a larger part of the `smaller` cluster than of the `larger` one.
 pub(super) fn is_worse(smaller: &FailingRun, larger: &FailingRun) -> bool {
-    Loss::all_of(smaller).any(|loss| {
-        let before = Outage::measure(larger, loss);
-        let after = Outage::measure(smaller, loss);
+    measurements(smaller).any(|(loss, role)| {
+        let before = Outage::measure(larger, loss, role);
+        let after = Outage::measure(smaller, loss, role);
         after.at_once > before.at_once || after.in_total > before.in_total
     })
 }
 
 /// Returns `true` if an outage of the `run` would be worse if its nodes went down at the same time.
 pub(super) fn is_staggered(run: &FailingRun) -> bool {
-    let mut outages = Loss::all_of(run).map(|loss| Outage::measure(run, loss));
+    let mut outages = measurements(run).map(|(loss, role)| Outage::measure(run, loss, role));
     outages.any(|outage| outage.in_total > outage.at_once)
 }
 
@@ -147,7 +160,8 @@ mod tests {
 
     /// Returns a run that has stopped before its final heal, so that a fault without a duration has
     /// no end.
-    fn run_of(setup: Setup) -> FailingRun {
+    fn run_of(spec: &RunSpec) -> FailingRun {
+        let setup = Setup::plan(spec, &Planner).unwrap();
         let mut report = Report::in_progress(setup.spec.clone(), RunInfo::default());
         for fault in setup.scheduled_faults() {
             let start = Time::default() + fault.at;
@@ -164,30 +178,32 @@ mod tests {
         }
     }
 
-    /// Returns a run of five nodes with these `faults`.
-    fn run_with(faults: &[&str]) -> FailingRun {
+    /// Returns the options for five nodes with these `faults`.
+    fn spec_with(faults: &[&str]) -> RunSpec {
         let schedule = format!("fault = [{{ {} }}]", faults.join(" }, { "));
-        let spec = RunSpec {
+        RunSpec {
             faults: Some(InputFile::from_text("faults.toml", schedule).into()),
             ..RunSpec::builder("broadcast")
                 .bin("./node")
                 .sim(true)
                 .node_count(5)
                 .build()
-        };
-        run_of(Setup::plan(&spec, &Planner).unwrap())
+        }
+    }
+
+    /// Returns `true` if a run of `spec` may lose all nodes but the first `size`.
+    fn may_shrink(spec: &RunSpec, size: usize) -> bool {
+        let original = run_of(spec);
+        let nodes = spec.nodes()[..size].to_vec();
+        let smaller = original.setup.spec.with_only(nodes).unwrap();
+        let trial = original.setup.restricted_to(smaller).trial_spec();
+        !is_worse(&run_of(&trial), &original)
     }
 
     /// Returns the smallest size to which a cluster of five nodes with these `faults` may shrink.
     fn fewest_nodes(faults: &[&str]) -> usize {
-        let original = run_with(faults);
-        let is_fair = |&size: &usize| {
-            let nodes = original.setup.spec.nodes()[..size].to_vec();
-            let smaller = original.setup.spec.with_only(nodes).unwrap();
-            let trial = original.setup.restricted_to(smaller).trial_spec();
-            !is_worse(&run_of(Setup::plan(&trial, &Planner).unwrap()), &original)
-        };
-        (1..=5).find(is_fair).unwrap()
+        let spec = spec_with(faults);
+        (1..=5).find(|&size| may_shrink(&spec, size)).unwrap()
     }
 
     const KILL: &str = "kind = 'kill', targets = 'n0', at = '1s', for = '100ms'";
@@ -232,7 +248,22 @@ mod tests {
     fn kill_of_all_nodes_does_not_hide_wipes_in_turn() {
         let second = WIPE.replace("n0", "n1").replace("1s", "2s");
         let third = WIPE.replace("n0", "n2").replace("1s", "3s");
-        assert!(is_staggered(&run_with(&[KILL_ALL, WIPE, &second, &third])));
-        assert!(!is_staggered(&run_with(&[KILL_ALL, WIPE, &second])));
+        let is_in_turn = |faults: &[&str]| is_staggered(&run_of(&spec_with(faults)));
+        assert!(is_in_turn(&[KILL_ALL, WIPE, &second, &third]));
+        assert!(!is_in_turn(&[KILL_ALL, WIPE, &second]));
+    }
+
+    #[test]
+    fn wipe_of_a_minority_of_a_role_leaves_a_majority_of_that_role() {
+        let database = Role {
+            name: "db".to_owned(),
+            nodes: ["n0", "n2", "n3"].map(String::from).to_vec(),
+        };
+        let spec = RunSpec {
+            role: Some(vec![database]),
+            ..spec_with(&[WIPE])
+        };
+        assert!(may_shrink(&spec, 4));
+        assert!(!may_shrink(&spec, 3));
     }
 }
