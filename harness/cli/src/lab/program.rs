@@ -24,7 +24,6 @@ use swelkie_lab::cell::{Cell, CellTopology};
 use swelkie_lab::curve::{MetFaults, Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
 use swelkie_lab::estimate::format_significant;
 use swelkie_lab::threshold::placeholder;
-use swelkie_protocol::Time;
 use swelkie_protocol::units::{HumanDuration, exact_duration};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
@@ -334,8 +333,10 @@ impl Program for NodeProgram {
             }
         };
 
-        let planned_wait = spec.time_limit() - self.load() + after_heal;
-        let wait = wait(&report, self.load(), planned_wait);
+        let wait = Wait {
+            before_heal: spec.time_limit() - self.load(),
+            after_heal,
+        };
         let met_faults = faults::met_faults(cell, &schedule, &report, self.load());
         let Some(run) = measure(&report, wait, met_faults, &stopped, excused) else {
             let assignment = format!("{}={value}", self.parameter);
@@ -350,25 +351,19 @@ impl Program for NodeProgram {
     }
 }
 
-/// Returns the time from the end of the `load` to the final reads.
-///
-/// A run waits longer than `planned` if a fault has delayed messages. Only whole seconds of that
-/// extension count, so that the few milliseconds of the reads themselves do not show.
-fn wait(report: &Report, load: Duration, planned: Duration) -> Duration {
-    let planned_end = report.milestones.zero.unwrap_or_default() + load + planned;
-    planned + Duration::from_secs(end_of_reads(report).since(planned_end).as_secs())
-}
-
-/// Returns the time at which the final reads of a run had ended.
-fn end_of_reads(report: &Report) -> Time {
-    report.milestones.probed.unwrap_or(report.milestones.end)
+/// The time from the end of the load to the final reads.
+#[derive(Clone, Copy)]
+struct Wait {
+    /// The part in which the faults continue.
+    before_heal: Duration,
+    after_heal: Duration,
 }
 
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
 /// `excused` is the number of values that a fault kept the nodes from accepting.
 fn measure(
     report: &Report,
-    wait: Duration,
+    wait: Wait,
     met_faults: MetFaults,
     stopped: &StoppedNodes,
     excused: u64,
@@ -389,12 +384,16 @@ fn measure(
 
     // The nodes count as still sending if they sent anything in the second half of the wait.
     // Looking only at the last instant would miss a node with a slow timer.
-    let midpoint = end_of_reads(report)
-        .0
-        .saturating_sub(wait.as_nanos() as u64 / 2);
+    let total_wait = wait.before_heal + wait.after_heal;
+    let end = report.milestones.settled? + wait.after_heal;
+    let midpoint = end.0.saturating_sub(total_wait.as_nanos() as u64 / 2);
     let is_late = |nanos: Option<u64>| nanos.is_some_and(|nanos| nanos > midpoint);
     let is_sending =
         is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
+
+    // Allow a hundredth of the wait for the reads themselves.
+    let planned_end = report.milestones.zero? + report.spec.time_limit() + wait.after_heal;
+    let is_overdue = report.milestones.end_of_recovery().since(planned_end) > total_wait / 100;
 
     (acknowledged > 0).then(|| ProgramRun {
         acknowledged,
@@ -406,7 +405,8 @@ fn measure(
         left_topology: report.run.left_topology,
         met_faults,
         has_stopped_nodes: !stopped.is_empty(),
-        wait,
+        wait: total_wait,
+        is_overdue,
         work: report.run.events.total,
     })
 }

@@ -335,19 +335,18 @@ fn late_fault_that_loses_values_is_claimed() {
 
 #[test]
 #[ignore = "slow"]
-fn answer_includes_the_wait_for_delayed_messages() {
+fn answer_names_no_deadline_if_the_runs_waited_for_delayed_messages() {
     let project = Project::new();
     project.write_node("node", "flood");
-    project.write("slow.toml", "fault = [{ kind = 'slow', delay = '20s' }]");
-    let search = project.run(&format!("{SHORT_SEARCH} --faults slow.toml -- {{k}}"));
-
-    let seconds = search
-        .stdout
-        .split_whitespace()
-        .skip_while(|&word| word != "within")
-        .nth(1);
-    assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-    assert!(seconds.unwrap().parse::<f64>().unwrap() >= 20.0, "{search}");
+    for (delay, has_deadline) in [("10ms", true), ("20s", false)] {
+        project.write(
+            "slow.toml",
+            &format!("fault = [{{ kind = 'slow', delay = '{delay}' }}]"),
+        );
+        let search = project.run(&format!("{SHORT_SEARCH} --faults slow.toml -- {{k}}"));
+        assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+        assert_eq!(search.stdout.contains("within"), has_deadline, "{search}");
+    }
 }
 
 #[test]

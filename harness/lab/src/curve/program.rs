@@ -62,8 +62,11 @@ pub struct ProgramRun {
     pub met_faults: MetFaults,
     /// `true` if faults stopped a node for good. Values need not reach such a node.
     pub has_stopped_nodes: bool,
-    /// The time from the end of the broadcasts to the final reads.
+    /// The planned time from the end of the broadcasts to the final reads.
     pub wait: Duration,
+    /// `true` if the final reads ended clearly later than planned, for example because the run
+    /// waited for messages that a fault had delayed.
+    pub is_overdue: bool,
     /// The cost of the run in events and system calls.
     pub work: u64,
 }
@@ -71,7 +74,7 @@ pub struct ProgramRun {
 /// How many of the [groups of faults](crate::effect::fault_groups) a run has *met*.
 ///
 /// A run meets a fault that affects a node or a message while values are spreading. A later fault
-/// counts if it takes a node down, or if the run has lost a value. The conditions
+/// counts if it ends the process of a node, or if the run has lost a value. The conditions
 /// that a schedule sets for the network are one more group, which every run meets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetFaults {

@@ -203,12 +203,18 @@ impl Curve {
         } else {
             format!("the runs do not show which {parameter} is")
         };
+        let deadline = if self.is_overdue() {
+            String::new()
+        } else {
+            format!(
+                " within {} s of the last broadcast",
+                self.wait().as_secs_f64()
+            )
+        };
         format!(
-            "{}, {subject} enough for {} of the values to reach all nodes within {} s of the last \
-             broadcast.",
+            "{}, {subject} enough for {} of the values to reach all nodes{deadline}.",
             self.setting(),
-            exact_fraction(self.target()),
-            self.wait().as_secs_f64()
+            exact_fraction(self.target())
         )
     }
 
@@ -253,7 +259,12 @@ impl Curve {
         self.runs.values().flatten()
     }
 
-    /// Returns the longest wait of any run.
+    /// Returns `true` if some values may have arrived after the [planned wait](Curve::wait).
+    fn is_overdue(&self) -> bool {
+        self.all_runs().any(|run| run.is_overdue)
+    }
+
+    /// Returns the longest planned wait of any run.
     fn wait(&self) -> Duration {
         let waits = self.all_runs().map(|run| run.wait);
         waits.max().unwrap_or_default()
@@ -409,8 +420,9 @@ impl Curve {
         } else {
             "--recovery"
         };
+        let at_least = if self.is_overdue() { "at least " } else { "" };
         notes.push(format!(
-            "Each run broadcasts {VALUES_PER_RUN} values at {} per second (--rate), and then waits {} s ({origin}).",
+            "Each run broadcasts {VALUES_PER_RUN} values at {} per second (--rate), and then waits {at_least}{} s ({origin}).",
             self.question.rate,
             self.wait().as_secs_f64()
         ));
@@ -477,7 +489,9 @@ impl Curve {
         let recommended = cheapest(&rows);
         if !self.activity(recommended).faults {
             let setting = recommended.map_or("any setting".to_owned(), |row| self.label(row));
-            return Some(format!("The faults of {name} had no effect on {setting}."));
+            return Some(format!(
+                "The faults of {name} had no effect on which values arrived with {setting}."
+            ));
         }
 
         let tables = &file.spec.document().fault;

@@ -78,6 +78,7 @@ impl Program for Model {
             met_faults: MetFaults::None,
             has_stopped_nodes: false,
             wait: Duration::from_secs(10),
+            is_overdue: false,
             work: self.work,
         }))
     }
