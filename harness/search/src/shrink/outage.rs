@@ -4,20 +4,19 @@
 //! Shrinking must therefore not make an outage worse, or the repaired program would fail too.
 
 use std::cmp::Ordering;
-use std::slice;
 
 use itertools::Itertools as _;
 use swelkie_engine::FaultRecord;
 use swelkie_faults::{Action, Fault, ProcessFault, Termination};
 use swelkie_protocol::Time;
-use swelkie_spec::Role;
+use swelkie_spec::RunSpec;
 
 use super::setup::FailingRun;
 
 /// A part of a cluster, from the smallest to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Share {
-    /// Less than half, so that the other nodes are a majority.
+    /// No node, or less than half of them.
     Minority,
     Half,
     Majority,
@@ -27,6 +26,7 @@ enum Share {
 impl Share {
     fn new(part: usize, nodes: usize) -> Share {
         match (2 * part).cmp(&nodes) {
+            _ if part == 0 => Share::Minority,
             Ordering::Less => Share::Minority,
             Ordering::Equal => Share::Half,
             Ordering::Greater if part < nodes => Share::Majority,
@@ -73,7 +73,44 @@ impl Loss {
     }
 }
 
-/// The nodes that suffered at least a certain [`Loss`].
+/// Nodes that may keep copies for each other. These are the groups of `--availability majority`, and
+/// the whole cluster.
+///
+/// For example, one node out of three is a minority of the cluster, but it may be the only node of
+/// the database.
+#[derive(Clone, Copy)]
+enum Group<'a> {
+    Cluster,
+    Role(&'a str),
+    WithoutRole { is_frontend: bool },
+}
+
+impl Group<'_> {
+    fn all_of(spec: &RunSpec) -> Vec<Group<'_>> {
+        let mut groups = vec![Group::Cluster];
+        groups.extend(spec.roles().iter().map(|role| Group::Role(&role.name)));
+        groups.extend([true, false].map(|is_frontend| Group::WithoutRole { is_frontend }));
+        groups
+    }
+
+    /// Returns the members of the group in a run of `spec`.
+    fn nodes(self, spec: &RunSpec) -> Vec<String> {
+        let mut nodes = spec.nodes();
+        nodes.retain(|node| {
+            let mut roles = spec.roles().iter().filter(|role| role.nodes.contains(node));
+            match self {
+                Group::Cluster => true,
+                Group::Role(name) => roles.any(|role| role.name == name),
+                Group::WithoutRole { is_frontend } => {
+                    roles.next().is_none() && spec.is_frontend(node) == is_frontend
+                }
+            }
+        });
+        nodes
+    }
+}
+
+/// The nodes of a [`Group`] that suffered at least a certain [`Loss`].
 struct Outage {
     /// The largest part of the cluster that was down at the same time.
     at_once: Share,
@@ -82,8 +119,7 @@ struct Outage {
 }
 
 impl Outage {
-    /// Measures the outage among the nodes of a `role`, or among all nodes for `None`.
-    fn measure(run: &FailingRun, loss: Loss, role: Option<&Role>) -> Outage {
+    fn measure(run: &FailingRun, loss: Loss, group: Group) -> Outage {
         let faults = run.setup.scheduled_faults().iter();
         let records: Vec<&FaultRecord> = faults
             .filter(|fault| Loss::of(fault, run) >= Some(loss))
@@ -91,12 +127,7 @@ impl Outage {
             .filter(|record| record.start.is_some())
             .collect();
 
-        // Look up the role by its name, because it may come from a run with other nodes.
-        let spec = &run.setup.spec;
-        let mut nodes = spec.nodes();
-        nodes
-            .retain(|node| role.is_none_or(|role| spec.selects(slice::from_ref(&role.name), node)));
-
+        let nodes = group.nodes(&run.setup.spec);
         let down_at = |time: Time| {
             let mut active = records.clone();
             active.retain(|record| {
@@ -113,28 +144,24 @@ impl Outage {
 }
 
 /// Returns the arguments for [`Outage::measure`] that cover all outages of the `run`.
-///
-/// Each role is measured separately too. For example, one node out of three is a minority of the
-/// cluster, but it may be the only node of the database.
-fn measurements(run: &FailingRun) -> impl Iterator<Item = (Loss, Option<&Role>)> {
+fn measurements(run: &FailingRun) -> impl Iterator<Item = (Loss, Group<'_>)> {
     let faults = run.setup.scheduled_faults().iter();
     let losses = faults.filter_map(|fault| Loss::of(fault, run)).unique();
-    let roles = run.setup.spec.roles().iter().map(Some).chain([None]);
-    losses.cartesian_product(roles)
+    losses.cartesian_product(Group::all_of(&run.setup.spec))
 }
 
 /// Returns `true` if some loss hits a larger part of the `smaller` cluster than of the `larger` one.
 pub(super) fn is_worse(smaller: &FailingRun, larger: &FailingRun) -> bool {
-    measurements(smaller).any(|(loss, role)| {
-        let before = Outage::measure(larger, loss, role);
-        let after = Outage::measure(smaller, loss, role);
+    measurements(smaller).any(|(loss, group)| {
+        let before = Outage::measure(larger, loss, group);
+        let after = Outage::measure(smaller, loss, group);
         after.at_once > before.at_once || after.in_total > before.in_total
     })
 }
 
 /// Returns `true` if an outage of the `run` would be worse if its nodes went down at the same time.
 pub(super) fn is_staggered(run: &FailingRun) -> bool {
-    let mut outages = measurements(run).map(|(loss, role)| Outage::measure(run, loss, role));
+    let mut outages = measurements(run).map(|(loss, group)| Outage::measure(run, loss, group));
     outages.any(|outage| outage.in_total > outage.at_once)
 }
 
@@ -151,7 +178,7 @@ fn count_down(nodes: &[String], records: &[&FaultRecord]) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use swelkie_spec::{InputFile, RunSpec};
+    use swelkie_spec::{InputFile, Role};
     use swelkie_store::report::{Report, RunInfo};
 
     use super::*;
@@ -254,16 +281,22 @@ mod tests {
     }
 
     #[test]
-    fn wipe_of_a_minority_of_a_role_leaves_a_majority_of_that_role() {
+    fn wipe_of_a_minority_of_a_group_leaves_a_majority_of_that_group() {
         let database = Role {
             name: "db".to_owned(),
             nodes: ["n0", "n2", "n3"].map(String::from).to_vec(),
         };
-        let spec = RunSpec {
+        let with_role = RunSpec {
             role: Some(vec![database]),
             ..spec_with(&[WIPE])
         };
-        assert!(may_shrink(&spec, 4));
-        assert!(!may_shrink(&spec, 3));
+        let with_frontends = RunSpec {
+            frontends: Some(["n1", "n4"].map(String::from).to_vec()),
+            ..spec_with(&[WIPE])
+        };
+        for spec in [with_role, with_frontends] {
+            assert!(may_shrink(&spec, 4));
+            assert!(!may_shrink(&spec, 3));
+        }
     }
 }
