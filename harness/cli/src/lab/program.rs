@@ -391,7 +391,7 @@ fn measure(
     let is_sending =
         is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
 
-    // Allow a hundredth of the wait for the reads themselves.
+    // Allow a hundredth of the wait for the replies to the last broadcast and to the reads.
     let planned_end = report.milestones.zero? + report.spec.time_limit() + wait.after_heal;
     let is_overdue = report.milestones.end_of_recovery().since(planned_end) > total_wait / 100;
 

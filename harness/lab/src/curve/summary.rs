@@ -203,7 +203,10 @@ impl Curve {
         } else {
             format!("the runs do not show which {parameter} is")
         };
-        let deadline = if self.is_overdue() {
+        // If a run has waited longer than planned, its values may have missed the deadline and still
+        // count. Values that never arrived have missed it in any case.
+        let is_met = rows.iter().any(|row| row.verdict == Some(Side::Enough));
+        let deadline = if is_met && self.is_overdue() {
             String::new()
         } else {
             format!(

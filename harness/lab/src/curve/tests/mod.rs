@@ -310,6 +310,18 @@ fn notes_explain_the_wait() {
 }
 
 #[test]
+fn longer_wait_removes_the_deadline_only_from_a_positive_answer() {
+    for (program, has_deadline) in [(model(|_| 0.0), true), (model(|_| 1.0), false)] {
+        let mut found = search(curve("1..2"), &program, 0);
+        for run in found.runs.values_mut().flatten() {
+            run.is_overdue = true;
+        }
+        let answer = found.answer();
+        assert_eq!(answer.contains("within 10 s"), has_deadline, "{answer}");
+    }
+}
+
+#[test]
 fn answer_names_every_sufficient_setting_if_the_results_change_twice() {
     let hump = model(|x| f64::from((2.0..=4.0).contains(&x)));
     let answer = search(curve("1..5"), &hump, 0).answer();
