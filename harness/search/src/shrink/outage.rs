@@ -13,7 +13,7 @@ use swelkie_spec::RunSpec;
 
 use super::setup::FailingRun;
 
-/// A part of a cluster, from the smallest to the largest.
+/// A part of a [`Group`], from the smallest to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Share {
     /// No node, or less than half of them.
@@ -112,7 +112,7 @@ impl Group<'_> {
 
 /// The nodes of a [`Group`] that suffered at least a certain [`Loss`].
 struct Outage {
-    /// The largest part of the cluster that was down at the same time.
+    /// The largest part of the group that was down at the same time.
     at_once: Share,
     /// The part that was down at any time.
     in_total: Share,
@@ -150,7 +150,8 @@ fn measurements(run: &FailingRun) -> impl Iterator<Item = (Loss, Group<'_>)> {
     losses.cartesian_product(Group::all_of(&run.setup.spec))
 }
 
-/// Returns `true` if some loss hits a larger part of the `smaller` cluster than of the `larger` one.
+/// Returns `true` if some loss hits a larger part of a group in the `smaller` cluster than in the
+/// `larger` one.
 pub(super) fn is_worse(smaller: &FailingRun, larger: &FailingRun) -> bool {
     measurements(smaller).any(|(loss, group)| {
         let before = Outage::measure(larger, loss, group);
