@@ -1,6 +1,6 @@
 //! Tests that Swelkie's own requests and timeouts do not decide a verdict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -319,6 +319,45 @@ fn catching_up_only_through_reads_is_a_defect() {
         .unwrap();
     assert!(warning.kind.is_defect(None));
     assert!(warning.text.contains("lacks a timer"), "{warning:?}");
+}
+
+/// A single node that acknowledges a value at once, but returns it only after it has written it to
+/// `lin-kv`. It also talks to that service whenever it is read.
+#[derive(Default)]
+struct WriteBehind {
+    stored: BTreeSet<u64>,
+    /// The value of each write that is in flight, by `msg_id`.
+    writes: BTreeMap<u64, u64>,
+}
+
+impl Node for WriteBehind {
+    fn init(&mut self, _: &[NodeId], _: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let service = NodeId::from("lin-kv");
+        let body: Value = message.body.parse().unwrap();
+
+        if let Some(id) = body["in_reply_to"].as_u64() {
+            self.stored.extend(self.writes.remove(&id));
+        } else if let Some(value) = body["element"].as_u64() {
+            cx.reply(message, &json!({"type": "add_ok"}));
+            let write = json!({"type": "write", "key": value, "value": true});
+            self.writes.insert(cx.request(&service, &write), value);
+        } else {
+            cx.request(&service, &json!({"type": "read", "key": 0}));
+            cx.reply(message, &json!({"type": "read_ok", "value": self.stored}));
+        }
+    }
+}
+
+#[test]
+fn write_that_is_in_flight_to_a_service_does_not_need_the_reads() {
+    let mut spec = options("latency = '500ms'");
+    spec.node_count = Some(1);
+    let report = simulate::<WriteBehind>(spec);
+
+    assert_eq!(report.validity, Validity::Valid);
+    assert_eq!(report.warnings, []);
 }
 
 /// A node that, as n1, rejects a `COUNT` of writes before it accepts any.
