@@ -192,6 +192,10 @@ fn malformed_commit_reply_fails_strict() {
     let report = run("misnames-commit", true).report();
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(report.anomalies[0].kind, "malformed-reply");
+
+    // The operation is a poll, but the reply answers its second request.
+    let text = &report.anomalies[0].text;
+    assert!(text.contains("replied to commit_offsets with"), "{text}");
 }
 
 /// Simulates `late_log.py` with about 50 logs, and a recovery that is shorter than reading them.

@@ -6,7 +6,7 @@
 //! the timeout, is dropped.
 
 use serde::Deserialize;
-use swelkie_checkers::{CauseKind, Operation, Outcome, Value};
+use swelkie_checkers::{CauseKind, Outcome, Value};
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, ErrorCode, Time};
 use swelkie_workloads::{FinalState, Reply, ReplyFields};
@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::messaging::{DropReason, Packet, UndeliveredReason, author};
 use crate::schema::check_reply_schema;
-use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
+use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
 
 /// The number of characters of an error's `text` that the history keeps.
 const MAX_ERROR_TEXT: usize = 200;
@@ -36,6 +36,8 @@ pub(crate) enum ReplyOutcome {
 /// A reply that the client of `slot` was waiting for.
 struct AwaitedReply<'a> {
     slot: usize,
+    /// The body of the request that the reply answers.
+    request: Body,
     packet: &'a Packet,
     fields: &'a ReplyFields<'a>,
 }
@@ -76,7 +78,11 @@ impl Operations {
         };
 
         let op = pending.op;
-        let Operation { f, invoked, .. } = self.history.operations[op];
+        let invoked = self.history.operations[op].invoked;
+        let request = pending
+            .request
+            .clone()
+            .expect("an awaited reply has a request");
         // `pending.result` is set once the main request has succeeded. If it is set, this reply is
         // therefore to the follow-up.
         let is_follow_up = pending.result.is_some();
@@ -89,13 +95,14 @@ impl Operations {
 
         let reply = AwaitedReply {
             slot,
+            request,
             packet,
             fields: &fields,
         };
         let result = if self.has_programs {
             self.accept_for_program(now, &reply, &kind, cx)
         } else if kind == "error" {
-            Err(parse_error(now, &reply, f, cx))
+            Err(parse_error(now, &reply, cx))
         } else if self.is_read_across_restart(slot, cluster) {
             Err(Failure {
                 outcome: Outcome::Fail,
@@ -148,11 +155,10 @@ impl Operations {
 
         let pending = self.slots.expect_pending(reply.slot);
         pending.reply = Some(Box::new(reply.packet.clone()));
-        let f = pending.invocation.f;
 
         match kind {
-            "error" => Err(parse_error(now, reply, f, cx)),
-            "" => Err(malformed(now, reply, f, "expected a `type`".to_owned(), cx)),
+            "error" => Err(parse_error(now, reply, cx)),
+            "" => Err(malformed(now, reply, "expected a `type`".to_owned(), cx)),
             _ => {
                 self.succeed(now, reply.slot, Value::Nothing, Some(body.text()), cx);
                 Ok(())
@@ -181,7 +187,7 @@ impl Operations {
                 body: reply.fields,
                 values: &mut self.history.values,
             })
-            .map_err(|error| malformed(now, reply, f, error.to_string(), cx))?;
+            .map_err(|error| malformed(now, reply, error.to_string(), cx))?;
 
         if let Some(request) = self.workload.follow_up(invocation, &output) {
             pending.result = Some(HeldResult {
@@ -211,8 +217,7 @@ impl Operations {
     ) -> Result<(), Failure> {
         let pending = self.slots.expect_pending(reply.slot);
         if let Err(error) = self.workload.validate_follow_up(reply.fields) {
-            let f = pending.invocation.f;
-            return Err(malformed(now, reply, f, error.to_string(), cx));
+            return Err(malformed(now, reply, error.to_string(), cx));
         }
 
         let result = pending.result.take().expect("a follow-up holds a result");
@@ -312,13 +317,13 @@ impl Operations {
     }
 }
 
-/// Converts an `error` in reply to an operation named `f` into a failure.
-fn parse_error(now: Time, reply: &AwaitedReply, f: &str, cx: &mut Context) -> Failure {
+/// Converts an `error` reply into a failure.
+fn parse_error(now: Time, reply: &AwaitedReply, cx: &mut Context) -> Failure {
     match error_failure(&reply.packet.payload.body) {
         Ok(failure) => failure,
         Err(error) => {
             let reason = format!("expected an `error` with a numeric `code`: {error}");
-            malformed(now, reply, f, reason, cx)
+            malformed(now, reply, reason, cx)
         }
     }
 }
@@ -351,14 +356,8 @@ fn error_failure(body: &Body) -> serde_json::Result<Failure> {
     })
 }
 
-/// Records the violation of a malformed reply to an operation named `f`, and returns the failure.
-fn malformed(
-    now: Time,
-    reply: &AwaitedReply,
-    f: &str,
-    reason: String,
-    cx: &mut Context,
-) -> Failure {
+/// Records the violation of a malformed reply, and returns the failure.
+fn malformed(now: Time, reply: &AwaitedReply, reason: String, cx: &mut Context) -> Failure {
     let packet = reply.packet;
     cx.record_violation(
         now,
@@ -366,7 +365,13 @@ fn malformed(
         ViolationKind::MalformedReply,
         || {
             let snippet = excerpt(packet.payload.body.as_bytes(), 160);
-            format!("replied to {f} with `{snippet}`: {reason}")
+            // Name the message that the node received. Its operation may have another name.
+            let header = reply.request.header();
+            let request = excerpt(
+                header.as_ref().map_or("", |header| &header.kind),
+                MAX_QUOTED_FIELD,
+            );
+            format!("replied to {request} with `{snippet}`: {reason}")
         },
     );
     Failure {
