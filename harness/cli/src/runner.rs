@@ -215,6 +215,9 @@ impl<'a> Runner<'a> {
         progress: SuiteProgress,
     ) -> Result<Vec<RunResult>> {
         environment::warn_about_dropped(self.suite.specs(), self.harness);
+        if !self.arguments.quiet {
+            environment::note_shim(self.suite.specs());
+        }
         let work = ShardResults::Suite(SuiteShard {
             kind,
             tests: self.suite.tests.clone(),

@@ -16,7 +16,7 @@ use crate::error::usage_error;
 use crate::runs::{self, RunSelector};
 use crate::search::{SearchProgress, regression_command};
 use crate::signals::Signals;
-use crate::{print, terminal, test};
+use crate::{environment, print, terminal, test};
 
 /// The text at the end of `swelkie shrink --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -85,6 +85,7 @@ fn keep_failure(result: Result<ExitStatus>) -> Result<ExitStatus> {
 /// Shrinks a run, then executes and prints the minimized run.
 fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<ExitStatus> {
     let harness = &runs::restore_environment(run, harness)?;
+    environment::note_shim([&swelkie::internal::stored_spec(run)]);
     let signals = Signals::install()?;
     let progress = SearchProgress::new(false, &signals);
     let result = search::shrink(run, harness, options, &progress);

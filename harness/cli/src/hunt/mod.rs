@@ -16,7 +16,6 @@ use swelkie::search::{
 use swelkie::shards::{HuntShard, ShardResults};
 use swelkie::suite::Results;
 use swelkie::{ExitStatus, Harness, RunSpec};
-use swelkie_drivers::programs::find_shim;
 use swelkie_drivers::traced;
 use swelkie_report::ci;
 use swelkie_report::page::PageKind;
@@ -168,10 +167,10 @@ fn run_and_report(
     environment::warn_about_dropped([&spec], harness);
     if !arguments.runner.quiet {
         eprintln!("{}", hunt_opening_line(&spec));
+        environment::note_shim([&spec]);
     }
     if cfg!(unoptimized) && !arguments.runner.quiet {
         terminal::note_unoptimized();
-        note_shim(&spec);
     }
     if arguments.flags.stress.count.is_some() && !arguments.runner.quiet {
         terminal::note("a hunt starts with a few simple runs, which --stress-count does not count");
@@ -185,32 +184,6 @@ fn run_and_report(
     let status = publish(&report, &results, &spec, harness, runner)?;
     crate::stale::warn_after_failure(status, [&spec]);
     Ok(status)
-}
-
-/// Prints advice if the programs of `spec` start through a shim, the slow wrapper script of a
-/// version manager such as pyenv.
-fn note_shim(spec: &RunSpec) {
-    // Say nothing if the user passes `PATH` to the nodes, because that probably avoids the shim
-    // already.
-    if spec
-        .env
-        .iter()
-        .flatten()
-        .any(|variable| variable.name == "PATH")
-    {
-        return;
-    }
-    let search_path = std::env::var_os("PATH");
-    let mut programs = spec.bin.iter().chain(&spec.server).flatten();
-    if let Some(shim) =
-        programs.find_map(|program| find_shim(&program.path, search_path.as_deref()))
-    {
-        terminal::note(&format!(
-            "every start of a node runs {}, a version manager's shim, which can make a hunt several \
-             times slower; put the directory of the real program first in PATH",
-            safe(&shim.to_string_lossy())
-        ));
-    }
 }
 
 /// Executes the hunt of `spec`. A shard also records its results.

@@ -414,3 +414,24 @@ fn spin_loop_that_counts_is_best_effort() {
     project.shell(&format!("{TEST} --bin ./node -- count"));
     assert_eq!(project.determinism(), Determinism::BestEffort);
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn commands_with_several_runs_name_a_shim_once() {
+    let project = crate::common::project::Project::new();
+    project.write("shims/node", "");
+    project.write_node("shims/node", "broken-never-gossip");
+
+    let node = "--sim --node-count 2 --time-limit 1 --seed 1 --no-report --bin shims/node";
+    for (command, expected) in [
+        (format!("suite glomers/1 {node}"), 1),
+        (format!("suite glomers/1 --quiet {node}"), 0),
+        (format!("compare {node}"), 1),
+        (format!("test -w broadcast --stress-count 2 {node}"), 1),
+        (format!("test -w broadcast {node}"), 0),
+    ] {
+        let run = project.run(&command);
+        let notes = run.stderr.matches("version manager's shim").count();
+        assert_eq!(notes, expected, "{command}: {run}");
+    }
+}
