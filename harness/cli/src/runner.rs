@@ -24,6 +24,7 @@ use swelkie_report::ci;
 use swelkie_report::page::Page;
 use swelkie_report::render::REPORT;
 use swelkie_report::summary::{SummaryWriter, safe};
+use swelkie_store::store;
 
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
@@ -282,6 +283,20 @@ impl<'a> Runner<'a> {
         watcher.flush();
         progress.clear();
         runs
+    }
+
+    /// Points `latest` at the first failed run. Scripts and commands such as `swelkie show` take
+    /// their run from there, and a run that started later may have passed.
+    pub(crate) fn link_first_failure(&self, runs: &[RunResult]) {
+        let first_failure = runs
+            .iter()
+            .filter(|run| run.failed())
+            .find_map(|run| Some((run.test, run.directory()?)));
+        if let Some((test, directory)) = first_failure
+            && let Err(error) = store::relink(self.suite.tests[test].spec.store(), directory)
+        {
+            terminal::warn(&error.to_string());
+        }
     }
 
     /// Groups the completed `runs` by test and computes the exit status.

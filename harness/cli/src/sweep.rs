@@ -1,18 +1,15 @@
 //! Sweeps, which run one test with many seeds: `swelkie test` with `--test-count`,
 //! `--stress-count`, `--stress-duration` or `--shard`.
 
-use std::path::Path;
-
 use anyhow::Result;
 use swelkie::suite::{self, RunResult, Seeds, SuiteKind};
 use swelkie::{ExitStatus, Harness, Keep, RunSpec};
-use swelkie_store::store;
 
 use crate::arguments::TestArguments;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, plan_test};
-use crate::{terminal, test};
+use crate::test;
 
 /// Runs one test with many seeds. Returns the exit status.
 pub(crate) fn run(
@@ -53,7 +50,7 @@ pub(crate) fn run(
     runner.report_skipped = false;
     runner.keep_reports = harness.maelstrom_files;
     let runs = runner.run(SuiteKind::Sweep, progress)?;
-    link_first_failure(plan.spec().store(), &runs);
+    runner.link_first_failure(&runs);
 
     let results = runner.results(&runs);
     let reports = runs.iter().filter_map(RunResult::report);
@@ -63,18 +60,4 @@ pub(crate) fn run(
         test::announce_results_file(summary.directory.as_deref(), arguments, harness)?;
     }
     runner.finish(&results)
-}
-
-/// Points `latest` at the first failed run. Scripts read the verdict from there, and a run that
-/// started later may have passed.
-fn link_first_failure(store: &Path, runs: &[RunResult]) {
-    let first_failure = runs
-        .iter()
-        .filter(|run| run.failed())
-        .find_map(|run| run.summary()?.directory.as_ref());
-    if let Some(directory) = first_failure
-        && let Err(error) = store::relink(store, directory)
-    {
-        terminal::warn(&error.to_string());
-    }
 }

@@ -113,6 +113,7 @@ fn run_and_report(
     runner.fail_fast = arguments.fail_fast;
     let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.runner.quiet);
     let runs = runner.run(SuiteKind::Suite, progress)?;
+    runner.link_first_failure(&runs);
 
     let results = runner.results(&runs);
     let suggests_detector = loaded.iter().all(LoadedSuite::is_builtin)
