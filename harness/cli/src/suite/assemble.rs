@@ -119,6 +119,7 @@ pub(super) fn assemble(
             cases.push(TestCase {
                 name: suite.full_name(&case.name),
                 needs: case.needs.map(|index| first + index),
+                originals: case.originals.iter().map(|index| first + index).collect(),
                 ..case
             });
         }
@@ -254,12 +255,19 @@ impl LoadedSuite {
         let mut cases: Vec<TestCase> = Vec::new();
         // The options of each of `cases` as the suite file has them, before any flags apply.
         let mut written: Vec<&RunSpec> = Vec::new();
+        // The challenge of each original test, and the index of the test in `cases`.
+        let mut originals: Vec<(&str, usize)> = Vec::new();
         for (index, test_in_file) in self.select(only) {
             // Several Gossip Glomers challenges have an identical test. Run it only once, under a
             // joint name.
-            if self.is_builtin()
-                && let Some(same) = written.iter().position(|spec| **spec == test_in_file.spec)
-            {
+            let same = written
+                .iter()
+                .position(|spec| self.is_builtin() && **spec == test_in_file.spec);
+            let challenge = suite::challenge_of(&test_in_file.name);
+            if self.is_builtin() && test_in_file.added.is_none() {
+                originals.push((challenge, same.unwrap_or(cases.len())));
+            }
+            if let Some(same) = same {
                 cases[same].name = suite::joint_name(&cases[same].name, &test_in_file.name);
                 continue;
             }
@@ -283,8 +291,14 @@ impl LoadedSuite {
             let needs = cases
                 .iter()
                 .position(|earlier| Some(&earlier.name) == test.needs.as_ref());
+            let own_originals = originals
+                .iter()
+                .filter(|&&(other, _)| test.added.is_some() && other == challenge)
+                .map(|&(_, original)| original)
+                .collect();
             cases.push(TestCase {
                 needs,
+                originals: own_originals,
                 repeat: test.repeat,
                 expect: test.expect,
                 budget: test.budget,

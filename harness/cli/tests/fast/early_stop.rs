@@ -41,7 +41,8 @@ fn stopped_run_says_so_and_can_be_replayed_and_shrunk() {
 #[test]
 fn added_test_that_stops_early_shows_no_limit() {
     let directory = tempfile::tempdir().unwrap();
-    let command = "suite glomers/2 --builtin broken-id-reuse --sim --seed 1 --no-store";
+    let command = "suite glomers/2 --only '2 burst,2 contention' --builtin broken-id-reuse --sim \
+                   --seed 1 --no-store";
     let output = stdout(&directory, command, 1);
 
     let row = output.lines().find(|line| line.contains(" *  "));

@@ -296,7 +296,8 @@ fn only_an_added_test_explores_thread_races() {
 fn one_bug_is_explained_once() {
     let project = Project::new();
     let run = project.run(
-        "suite glomers/3a --builtin broken-duplicate-reads --sim --seed 1 --no-report --junit junit.xml",
+        "suite glomers/3a glomers/3b --only '3a one node,3b burst,3b contention' \
+         --builtin broken-duplicate-reads --sim --seed 1 --no-report --junit junit.xml",
     );
     assert_eq!(run.stdout.matches("INVALID").count(), 1, "{run}");
     assert_eq!(
@@ -314,6 +315,32 @@ fn one_bug_is_explained_once() {
         .split("<failure")
         .filter(|text| text.contains(explanation));
     assert_eq!(failures.count(), 3, "{junit}");
+}
+
+#[test]
+fn failed_original_test_skips_only_the_added_tests_of_its_challenge() {
+    let project = Project::new();
+    let run = project.run(
+        "suite glomers/3a glomers/3b --only '3a one node,3a burst,3b several nodes,3b burst' \
+         --builtin broken-never-gossip --sim --seed 1 --no-report",
+    );
+    assert_eq!(run.status, 1, "{run}");
+    assert!(run.stderr.contains("passed  3a burst"), "{run}");
+    let skipped = "\nSKIPPED  3b burst: the original test `3b several nodes` failed\n";
+    assert!(run.stdout.contains(skipped), "{run}");
+}
+
+#[test]
+fn latest_run_of_a_suite_is_its_first_failure() {
+    let project = Project::new();
+    let run = project.run(
+        "suite glomers/3c --only '3c long partition,3c contention' --builtin flood --sim --seed 1 \
+         --jobs 1 --no-report",
+    );
+    assert!(run.stderr.contains("passed  3c contention"), "{run}");
+
+    let shown = project.run("show");
+    assert!(shown.stdout.starts_with("INVALID: lost"), "{shown}");
 }
 
 #[test]

@@ -18,6 +18,12 @@ pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
     Some((source, prefix))
 }
 
+/// Returns the Gossip Glomers challenge of the built-in test `name`, such as `3d` for `3d burst`.
+#[must_use]
+pub fn challenge_of(name: &str) -> &str {
+    name.split_once(' ').map_or(name, |(number, _)| number)
+}
+
 /// Returns one name for two tests of a built-in suite that have the same options, and so run only
 /// once.
 ///
@@ -26,6 +32,5 @@ pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
 #[must_use]
 pub fn joint_name(first: &str, second: &str) -> String {
     let (number, description) = first.split_once(' ').unwrap_or((first, ""));
-    let (other_number, _) = second.split_once(' ').unwrap_or((second, ""));
-    format!("{number}+{other_number} {description}")
+    format!("{number}+{} {description}", challenge_of(second))
 }

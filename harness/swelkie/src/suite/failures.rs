@@ -219,7 +219,7 @@ fn write_typical_mistakes(out: &mut SummaryWriter, test: &TestResults, earlier: 
         .filter_map(failed_report)
         .any(|other| ran_same_code(report, other) && !own.is_disjoint(&symptoms(other)));
     let never_started = report.milestones.zero.is_none();
-    if is_known || never_started || only_lacks_answers(report) {
+    if is_known || never_started || only_lacks_answers(report) || report.has_heavy_traffic() {
         return;
     }
 
@@ -239,17 +239,17 @@ fn write_command_and_files(out: &mut SummaryWriter, run: &RunResult) {
     }
 }
 
-/// Writes why runs of `tests` were canceled or skipped. Consecutive tests that never started share
-/// one line if they have the same reason.
+/// Writes why runs of `tests` were canceled or skipped. Consecutive tests that were skipped entirely
+/// share one line if they have the same reason.
 pub(super) fn write_skipped<'a>(
     out: &mut SummaryWriter,
     tests: impl IntoIterator<Item = &'a TestResults<'a>>,
 ) {
     let label = out.paint("SKIPPED", UNDECIDED);
-    let mut unstarted = Vec::new();
+    let mut skipped = Vec::new();
     for test in tests {
         if let Some(RunOutcome::Skipped(reason)) = test.runs.first().map(|run| &run.outcome) {
-            unstarted.push((reason, test.test));
+            skipped.push((reason, test.test));
         } else if let Some(description) = describe_skipped(test) {
             let name = short_name(test.test);
             out.blank_line();
@@ -265,7 +265,7 @@ pub(super) fn write_skipped<'a>(
         }
     }
 
-    for group in unstarted.chunk_by(|first, second| first.0 == second.0) {
+    for group in skipped.chunk_by(|first, second| first.0 == second.0) {
         let (reason, first) = group[0];
         let names = match group.len() - 1 {
             0 => short_name(first),
@@ -275,6 +275,6 @@ pub(super) fn write_skipped<'a>(
             }
         };
         out.blank_line();
-        out.line(&format!("{label}  {names} never started: {}", safe(reason)));
+        out.line(&format!("{label}  {names}: {}", safe(reason)));
     }
 }

@@ -51,7 +51,7 @@ use swelkie_spec::RunSpec;
 use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
-pub use builtin::{BUILTIN_SUITES, find_builtin, joint_name};
+pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
 pub use compare::{Ranking, RankingKind, RankingMetric};
 pub use expect::Expectation;
@@ -115,6 +115,10 @@ pub struct TestCase {
     /// not override those options, and a pass is shown without figures, which would describe the
     /// unusual load rather than the node. Only warnings about defects of the node are shown.
     pub added: Option<String>,
+    /// For an added test of a built-in challenge, the indices of the challenge's original tests,
+    /// which must come earlier in the suite. This test runs beside them, but is skipped if one of
+    /// them fails for another reason than a missed limit.
+    pub originals: Vec<usize>,
 }
 
 impl TestCase {
@@ -132,6 +136,7 @@ impl TestCase {
             needs: None,
             budget: None,
             added: None,
+            originals: Vec::new(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The queue from which worker threads take the runs of a suite. Each queue holds one wave, which
 //! is either a group of simulated tests that can run at the same time, or a single live test.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use super::TestCase;
@@ -44,6 +44,8 @@ pub(crate) struct RunQueue<'a> {
     pending: VecDeque<usize>,
     /// The number of runs started so far, over all tests.
     started: u64,
+    /// The indices in the suite of the tests that are canceled, because an original test has failed.
+    canceled: BTreeSet<usize>,
     closed: bool,
 }
 
@@ -117,6 +119,7 @@ impl<'a> RunQueue<'a> {
             wave: wave.iter().copied().map(QueuedTest::new).collect(),
             pending: (0..wave.len()).collect(),
             started: 0,
+            canceled: BTreeSet::new(),
             closed: false,
         }
     }
@@ -124,6 +127,22 @@ impl<'a> RunQueue<'a> {
     /// Stops handing out runs.
     pub(crate) fn close(&mut self) {
         self.closed = true;
+    }
+
+    /// Cancels the tests that were [added](TestCase::originals) to the test at index `original`.
+    pub(crate) fn cancel_added_tests(&mut self, original: usize) {
+        for queued in &self.wave {
+            if self.tests[queued.test].originals.contains(&original) {
+                self.canceled.insert(queued.test);
+            }
+        }
+        self.pending
+            .retain(|&index| !self.canceled.contains(&self.wave[index].test));
+    }
+
+    /// Returns `true` if the runs of the test at `index` are no longer needed.
+    pub(crate) fn is_canceled(&self, index: usize) -> bool {
+        self.canceled.contains(&index)
     }
 
     /// Returns `true` if a run is waiting. Unlike [`RunQueue::next`], this starts no test's clock.

@@ -56,7 +56,7 @@ pub enum RunOutcome {
         /// The run's directory, or `None` if the run was not stored.
         directory: Option<PathBuf>,
     },
-    /// The run never started, for the given reason.
+    /// The run never started, or its result was discarded, for the given reason.
     Skipped(String),
 }
 
@@ -191,6 +191,16 @@ impl RunResult {
     #[must_use]
     pub fn only_lost_values(&self) -> bool {
         self.failed() && self.report().is_some_and(Report::only_lost_values)
+    }
+
+    /// Returns `true` if the run failed, and for another reason than a missed limit. The
+    /// [added tests](TestCase::originals) would then most likely show the same bug again.
+    pub(super) fn cancels_added_tests(&self) -> bool {
+        let only_missed_limits = self.summary().is_some_and(|summary| {
+            let kinds = summary.anomalies.keys();
+            kinds.eq([AnomalyKind::Assertion.as_str()])
+        });
+        self.failed() && !only_missed_limits
     }
 
     /// Returns whether the run passed, failed or was skipped.

@@ -15,6 +15,10 @@
 //! reported as skipped with that reason. With `--fail-fast`, the runs in progress finish, but those
 //! that started after the first failed run are reported as skipped.
 //!
+//! The added tests of a challenge run beside its [original tests](TestCase::originals). If an original
+//! test fails, all runs of the added tests are reported as skipped. That includes the runs that had
+//! finished by then, because which ones those are depends on the number of jobs.
+//!
 //! If the tests come from several suite files, a file that has a budget shares no wave with the
 //! others, so that their runs cannot use up its time.
 
@@ -30,7 +34,7 @@ use swelkie_engine::Progress;
 
 use super::cancellation::Cancellation;
 use super::queue::RunQueue;
-use super::worker::{FinishedJob, Worker, WorkerEvent};
+use super::worker::{FinishedJob, Worker, WorkerEvent, lock};
 use super::{RunOutcome, RunResult, TestCase};
 
 /// The longest time between two calls of [`Watcher::on_progress`].
@@ -232,6 +236,9 @@ impl Scheduler<'_> {
         if let Some(stop_reason) = &self.stop_reason {
             return Some(stop_reason.clone());
         }
+        if let Some(reason) = self.failed_original(test) {
+            return Some(reason);
+        }
         let needed = self.tests[test].needs?;
         let runs = self.runs[needed].as_ref()?;
         let name = &self.tests[needed].name;
@@ -242,6 +249,18 @@ impl Scheduler<'_> {
         } else {
             None
         }
+    }
+
+    /// Returns the reason to skip an added test, if an original test of its challenge has failed.
+    fn failed_original(&self, test: usize) -> Option<String> {
+        let failed = self.tests[test].originals.iter().find(|&&original| {
+            let mut runs = self.runs[original].iter().flatten();
+            runs.any(RunResult::cancels_added_tests)
+        })?;
+        Some(format!(
+            "the original test `{}` failed",
+            self.tests[*failed].name
+        ))
     }
 
     fn skip(&mut self, index: usize, reason: &str) {
@@ -278,7 +297,7 @@ impl Scheduler<'_> {
             }
             // The channel must disconnect when the last worker exits.
             drop(sender);
-            self.receive_runs(&receiver)
+            self.receive_runs(&receiver, &queue)
         });
 
         // Completion order depends on thread scheduling, but start order does not.
@@ -289,9 +308,14 @@ impl Scheduler<'_> {
     }
 
     /// Forwards events to the watcher until all workers have exited. Returns the finished runs.
-    fn receive_runs(&mut self, events: &Receiver<WorkerEvent>) -> Vec<FinishedJob> {
+    fn receive_runs(
+        &mut self,
+        events: &Receiver<WorkerEvent>,
+        queue: &Mutex<RunQueue>,
+    ) -> Vec<FinishedJob> {
         let mut finished = Vec::new();
         let mut active: Vec<ActiveRun> = Vec::new();
+        let mut unreported: Vec<RunResult> = Vec::new();
         loop {
             match events.recv_timeout(PROGRESS_INTERVAL) {
                 Ok(WorkerEvent::Started(job)) => active.push(ActiveRun {
@@ -305,9 +329,21 @@ impl Scheduler<'_> {
                     // failed run that started first is kept, and that run may still be in progress,
                     // so this failure may yet be discarded.
                     if !(self.limits.fail_fast && run.result.failed()) {
-                        self.report_finished(&run.result);
+                        unreported.push(run.result.clone());
                     }
                     finished.push(*run);
+
+                    // Hold back the run of an added test while an original test may still cancel it.
+                    let tests = self.tests;
+                    let settled = unreported.extract_if(.., |run| {
+                        let originals = &tests[run.test].originals;
+                        !active.iter().any(|other| originals.contains(&other.test))
+                    });
+                    for run in settled {
+                        if !lock(queue).is_canceled(run.test) {
+                            self.report_finished(&run);
+                        }
+                    }
                 }
                 Ok(WorkerEvent::Progress(job, progress)) => {
                     if let Some(run) = active.iter_mut().find(|run| run.order == job.order) {
@@ -355,6 +391,11 @@ impl Scheduler<'_> {
         }
 
         for &test in wave {
+            if let Some(reason) = self.failed_original(test) {
+                self.skip(test, &reason);
+                continue;
+            }
+
             let mut runs: Vec<RunResult> =
                 finished.extract_if(.., |run| run.test == test).collect();
             // The test's own budget takes precedence over the reason why the suite stopped.

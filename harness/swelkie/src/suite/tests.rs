@@ -321,9 +321,9 @@ fn canceled_run_keeps_its_warnings_and_its_directory() {
     write_suite(&mut out, &results(&tests, &runs));
     let text = out.into_text();
     for expected in [
-        "a message kept circulating",
+        "in the last second of the run",
         directory.to_str().unwrap(),
-        "SKIPPED  second and 1 other test never started: the suite was interrupted",
+        "SKIPPED  second and 1 other test: the suite was interrupted",
     ] {
         assert!(text.contains(expected), "{text}");
     }
@@ -623,5 +623,72 @@ fn added_tests_show_each_defect_of_the_node_once() {
         with_original
             .iter()
             .all(|line| line.starts_with("original: "))
+    );
+}
+
+/// A watcher that records the test and the status of each run that is announced.
+#[derive(Default)]
+struct Announcements(Vec<String>);
+
+impl Watcher for Announcements {
+    fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
+        self.0
+            .push(format!("{} {}", test.name, run.status().name()));
+    }
+}
+
+fn added_test(name: &str, builtin: &str) -> TestCase {
+    TestCase {
+        added: Some(String::new()),
+        originals: vec![0],
+        ..test_case(name, builtin, &[1])
+    }
+}
+
+#[test]
+fn failed_original_test_skips_its_added_tests_with_any_number_of_jobs() {
+    let mut tests = [
+        test_case("original", "broken-never-gossip", &[1]),
+        added_test("short", "broken-never-gossip"),
+        added_test("endless", "flood"),
+        test_case("unrelated", "flood", &[1]),
+    ];
+    tests[0].spec.time_limit = Some(Duration::from_secs(100));
+    tests[2].spec.time_limit = Some(Duration::from_secs(1_000_000));
+
+    for jobs in [1, 4] {
+        let mut announced = Announcements::default();
+        let runs = run_suite(&tests, &limits(jobs), &mut announced);
+        announced.0.sort();
+        assert_eq!(
+            announced.0,
+            [
+                "endless skipped",
+                "original failed",
+                "short skipped",
+                "unrelated passed"
+            ]
+        );
+
+        let mut out = SummaryWriter::new(false);
+        write_suite(&mut out, &results(&tests, &runs));
+        let text = out.into_text();
+        let line = "SKIPPED  short and 1 other test: the original test `original` failed\n";
+        assert!(text.contains(line), "{text}");
+    }
+}
+
+#[test]
+fn missed_limit_skips_no_added_test() {
+    let mut tests = [
+        test_case("original", "flood", &[1]),
+        added_test("added", "flood"),
+    ];
+    tests[0].spec.assert = Some(vec!["ops.ok < 1".to_owned()]);
+
+    let runs = run_suite(&tests, &limits(1), &mut ());
+    assert_eq!(
+        outcomes(&tests, &runs),
+        ["original 1 failed", "added 1 passed"]
     );
 }

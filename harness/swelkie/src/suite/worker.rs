@@ -26,7 +26,7 @@ use crate::run::{postpone_html, render_html};
 pub(crate) const MAX_KEPT_REPORTS: u64 = 200;
 
 /// Locks `mutex`, even if a thread panicked while holding it.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -80,6 +80,9 @@ impl Worker<'_, '_> {
             if run.failed() && self.cancellation.limits.fail_fast {
                 lock(self.queue).close();
             }
+            if run.cancels_added_tests() {
+                lock(self.queue).cancel_added_tests(job.test);
+            }
 
             let finished = Box::new(FinishedJob {
                 order: job.order,
@@ -94,6 +97,9 @@ impl Worker<'_, '_> {
             let Some(mut report) = unrendered else {
                 continue;
             };
+            if lock(self.queue).is_canceled(job.test) {
+                continue;
+            }
             let harness = &self.tests[job.test].harness;
             if self.cancellation.signal().is_none() && lock(self.queue).has_next() {
                 for error in render_html(&mut report, harness.interrupt) {
@@ -110,7 +116,7 @@ impl Worker<'_, '_> {
     fn execute(&self, job: &Job, sender: &Sender<WorkerEvent>) -> (RunOutcome, Option<Report>) {
         let test = &self.tests[job.test];
         let mut watcher = RunWatcher {
-            cancellation: self.cancellation,
+            worker: self,
             job,
             sender,
         };
@@ -182,21 +188,21 @@ fn error_outcome(error: &RunError) -> RunOutcome {
     }
 }
 
-/// A watcher that cancels a run when its budget is exhausted, and forwards its progress.
-struct RunWatcher<'a> {
-    cancellation: &'a Cancellation<'a>,
+/// A watcher that cancels a run when it is out of time or no longer needed, and forwards its progress.
+struct RunWatcher<'a, 'r> {
+    worker: &'a Worker<'a, 'r>,
     job: &'a Job,
     sender: &'a Sender<WorkerEvent>,
 }
 
-impl RunWatcher<'_> {
+impl RunWatcher<'_, '_> {
     fn send(&self, event: WorkerEvent) {
         // A send fails only if the scheduler has stopped listening, which is harmless.
         let _ = self.sender.send(event);
     }
 }
 
-impl swelkie_store::Watcher for RunWatcher<'_> {
+impl swelkie_store::Watcher for RunWatcher<'_, '_> {
     fn progress(&mut self, progress: &Progress) {
         self.send(WorkerEvent::Progress(*self.job, Box::new(progress.clone())));
     }
@@ -206,10 +212,11 @@ impl swelkie_store::Watcher for RunWatcher<'_> {
     }
 
     fn stop(&mut self) -> Option<i32> {
-        if let Some(signal) = self.cancellation.signal() {
+        if let Some(signal) = self.worker.cancellation.signal() {
             return Some(signal);
         }
         let is_overdue = self.job.deadline.is_some_and(Deadline::has_passed);
-        is_overdue.then_some(SIGTERM)
+        let is_canceled = lock(self.worker.queue).is_canceled(self.job.test);
+        (is_overdue || is_canceled).then_some(SIGTERM)
     }
 }
