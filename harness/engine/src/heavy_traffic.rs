@@ -1,21 +1,23 @@
-//! Finds out what the nodes are sending, for a user who wonders why a simulation is slow.
+//! Finds out what the nodes are sending, and whether they seem to send it without end.
 //!
 //! Heavy traffic is no anomaly, because a correct node can cause it too. Nothing here affects a run.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
-use rustc_hash::FxHashMap;
-use swelkie_network::Endpoint;
-use swelkie_protocol::{Body, NodeId};
+use swelkie_network::{Endpoint, Role};
+use swelkie_protocol::{Body, NodeId, Time};
 
-use crate::circulation::{Circulation, message_type};
 use crate::messaging::{Directory, Packet};
-use crate::storm::fingerprint::fingerprint;
 
-/// The number of messages per operation above which traffic is heavy. The efficiency challenges of
-/// Gossip Glomers allow at most 30.
-const HEAVY_MESSAGES_PER_OPERATION: u64 = 100;
-/// The number of messages among which the most frequent one is chosen.
+/// The period over which the deliveries on a link are counted.
+const WINDOW: Duration = Duration::from_secs(1);
+/// A busy link has more deliveries than this in a window. A timer of 10 ms causes half as many.
+const MAX_DELIVERIES: u64 = 200;
+/// A busy link also has more deliveries than this for each request that any node got from a client
+/// in the window. A correct flood under a heavy load stays below that.
+const MAX_DELIVERIES_PER_REQUEST: u64 = 4;
+/// The number of messages among which a typical one is chosen.
 const SAMPLE_SIZE: usize = 256;
 
 /// A description of the messages that the nodes have sent to each other and to services.
@@ -25,23 +27,38 @@ pub struct HeavyTraffic {
     pub messages: u64,
     /// Number of operations that the clients had invoked by then.
     pub operations: u64,
-    /// The most frequent of the latest messages.
+    /// A message of the type that is most frequent among the latest messages.
     pub body: Body,
-    /// The sender of its last copy.
+    /// The sender of that message.
     pub src: NodeId,
-    /// The recipient of its last copy.
+    /// The recipient of that message.
     pub dest: NodeId,
-    /// `true` if a message of the same type is known to [circulate](Circulation).
-    pub is_circulating: bool,
+    /// The busiest link between nodes, if it is busy enough to suggest endless gossip.
+    pub busy_link: Option<BusyLink>,
 }
 
-/// A counter of messages, which keeps the latest ones while the traffic is heavy.
+/// A link that has delivered far more messages in the last second than the clients' requests explain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BusyLink {
+    /// The sending node.
+    pub src: NodeId,
+    /// The receiving node.
+    pub dest: NodeId,
+    /// Number of messages that were delivered in that second.
+    pub deliveries: u64,
+}
+
+/// A record of the latest messages.
 #[derive(Default)]
 pub(crate) struct TrafficSampler {
     messages: u64,
     operations: u64,
-    /// The sender, recipient and body of each message, oldest first.
+    /// The sender, recipient and body of the latest messages that nodes sent, oldest first.
     latest: VecDeque<(Endpoint, Endpoint, Body)>,
+    /// The time, sender and recipient of each delivery to a node in the latest window, oldest first.
+    /// Deliveries are counted instead of sends, because a correct node may keep retrying a peer that
+    /// is down.
+    deliveries: VecDeque<(Time, Endpoint, Endpoint)>,
 }
 
 impl TrafficSampler {
@@ -49,48 +66,79 @@ impl TrafficSampler {
     pub(crate) fn on_send(&mut self, packet: &Packet, operations: usize) {
         self.messages += 1;
         self.operations = operations as u64;
-        if self.messages <= HEAVY_MESSAGES_PER_OPERATION * self.operations {
-            self.latest.clear();
-            return;
-        }
 
-        if self.latest.len() == SAMPLE_SIZE {
+        if self.has_full_sample() {
             self.latest.pop_front();
         }
         let body = packet.payload.body.clone();
         self.latest.push_back((packet.src, packet.dest, body));
     }
 
-    /// Describes the traffic, if it has been heavy for a whole sample.
-    pub(crate) fn summarize(
-        &self,
-        circulation: Option<&Circulation>,
-        directory: &Directory,
-    ) -> Option<HeavyTraffic> {
-        if self.latest.len() < SAMPLE_SIZE {
-            return None;
+    /// Records a message that is being delivered to a node.
+    pub(crate) fn on_delivery(&mut self, now: Time, packet: &Packet) {
+        while let Some(&(time, _, _)) = self.deliveries.front()
+            && now.since(time) >= WINDOW
+        {
+            self.deliveries.pop_front();
         }
+        self.deliveries.push_back((now, packet.src, packet.dest));
+    }
 
-        // Replies have no fingerprint. They count as 0, because a request says more than its
-        // acknowledgment. `max_by_key` prefers the later message in a tie.
-        let mut counts: FxHashMap<u64, usize> = FxHashMap::default();
-        let (src, dest, body) = self.latest.iter().max_by_key(|(_, _, body)| {
-            let Some(hash) = fingerprint(body.as_bytes()) else {
-                return 0;
-            };
-            let count = counts.entry(hash).or_default();
-            *count += 1;
-            *count
-        })?;
+    /// Returns `true` if the nodes have sent enough messages to call one of them typical.
+    pub(crate) fn has_full_sample(&self) -> bool {
+        self.latest.len() == SAMPLE_SIZE
+    }
 
+    /// Describes the traffic at `now`. Returns `None` if the nodes have sent nothing.
+    pub(crate) fn summarize(&self, now: Time, directory: &Directory) -> Option<HeavyTraffic> {
+        let (src, dest, body) = self.typical_message()?;
         Some(HeavyTraffic {
             messages: self.messages,
             operations: self.operations,
             body: body.clone(),
             src: directory.name(*src).clone(),
             dest: directory.name(*dest).clone(),
-            is_circulating: circulation
-                .is_some_and(|known| message_type(&known.body) == message_type(body)),
+            busy_link: self.busy_link(now, directory),
+        })
+    }
+
+    /// Returns the latest message of the most frequent type.
+    ///
+    /// A reply counts half as much as a request. Where each request is acknowledged, the result is
+    /// therefore the request, which says more.
+    fn typical_message(&self) -> Option<&(Endpoint, Endpoint, Body)> {
+        let mut scores = BTreeMap::new();
+        self.latest.iter().max_by_key(|&(_, _, body)| {
+            let Ok(header) = body.header() else {
+                return 0;
+            };
+            let score = scores.entry(header.kind).or_default();
+            *score += if header.in_reply_to.is_some() { 1 } else { 2 };
+            *score
+        })
+    }
+
+    /// Returns the link with the most deliveries in the window that ends at `now`, if it is busy.
+    fn busy_link(&self, now: Time, directory: &Directory) -> Option<BusyLink> {
+        let mut requests = 0;
+        let mut links: BTreeMap<(Endpoint, Endpoint), u64> = BTreeMap::new();
+        for &(time, src, dest) in &self.deliveries {
+            if now.since(time) >= WINDOW {
+                continue;
+            }
+            match directory.role(src) {
+                Role::Client => requests += 1,
+                Role::Node => *links.entry((src, dest)).or_default() += 1,
+                Role::Service => {}
+            }
+        }
+
+        let ((src, dest), deliveries) = links.into_iter().max_by_key(|&(_, count)| count)?;
+        let limit = MAX_DELIVERIES.max(MAX_DELIVERIES_PER_REQUEST * requests);
+        (deliveries > limit).then(|| BusyLink {
+            src: directory.name(src).clone(),
+            dest: directory.name(dest).clone(),
+            deliveries,
         })
     }
 }

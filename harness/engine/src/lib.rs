@@ -107,8 +107,7 @@
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
-//! | `circulation` | detects messages that the nodes pass around forever |
-//! | `heavy_traffic` | finds out what the nodes of a slow simulation are sending |
+//! | `heavy_traffic` | finds out what the nodes are sending, and notices endless gossip |
 //! | `circumstances` | records circumstances that may excuse an anomaly |
 //! | `quorum` | defines how many nodes a cluster needs in order to work |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
@@ -116,7 +115,6 @@
 
 #![forbid(unsafe_code)]
 
-mod circulation;
 mod circumstances;
 mod clients;
 mod cluster;
@@ -140,7 +138,6 @@ mod stage;
 pub mod storm;
 mod violations;
 
-pub use circulation::Circulation;
 pub use clients::{
     Hang, LastAnswer, LateConvergence, ProgressRecord, StuckMember, TimedOutRequest,
 };
@@ -149,7 +146,7 @@ pub use config::{
     Rate, Recovery,
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
-pub use heavy_traffic::HeavyTraffic;
+pub use heavy_traffic::{BusyLink, HeavyTraffic};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
 pub use lifecycle::{Breakdown, Membership, NodeExit, WriteOff, listed_actions};

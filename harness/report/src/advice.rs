@@ -1,15 +1,18 @@
 //! Advice for the author of a node, by the cause of a failure.
 
 use swelkie_analysis::check::MISSING_TIMER;
-use swelkie_store::report::{Cause, Reason};
+use swelkie_store::report::{Cause, Reason, Report};
 
-/// Returns the likely bug behind `cause` and its usual fix.
+/// Returns the likely bug behind `cause`, which belongs to `report`, and the usual fix.
 ///
 /// Unlike [`Cause::text`], advice is not proved by the run's records, and wrong advice is worse
 /// than none. Advice is therefore given only for evidence that usually points to one particular
 /// bug.
 #[must_use]
-pub fn for_cause(cause: &Cause) -> Option<&'static str> {
+pub fn for_cause(report: &Report, cause: &Cause) -> Option<&'static str> {
+    if report.has_heavy_traffic() {
+        return None;
+    }
     Some(match cause.reason? {
         Reason::NotRetried => {
             "dropped messages are resent too late, or never. Resend each value until it is \

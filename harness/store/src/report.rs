@@ -213,6 +213,10 @@ pub enum RouteDoubt {
     /// Something other than the recognized messages decides when a node has a value.
     #[error("nodes often returned a value only some time after the message that listed it")]
     Delayed,
+    /// Any of the other doubts, in a run with [heavy traffic](Report::has_heavy_traffic). Nodes that
+    /// fall behind with their messages can cause each of them.
+    #[error("the reads do not show which of the many messages delivered each value")]
+    HeavyTraffic,
 }
 
 /// The times at which gossip last happened, in nanoseconds since the start of the run.
@@ -529,6 +533,17 @@ impl Report {
         self.validity == Validity::Invalid
             && self.metrics.get(&count).is_some()
             && kinds.all(|kind| matches!(kind, AnomalyKind::Lost | AnomalyKind::Partial))
+    }
+
+    /// Returns `true` if the run had a message storm, or got the warning about heavy traffic. Nodes
+    /// that drown in messages fail in many ways, so nothing should then guess at another cause.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn has_heavy_traffic(&self) -> bool {
+        let mut anomalies = self.anomalies.iter();
+        let mut warnings = self.warnings.iter();
+        anomalies.any(|anomaly| anomaly.kind == AnomalyKind::MessageStorm)
+            || warnings.any(|warning| warning.kind == WarningKind::HeavyTraffic)
     }
 
     /// Creates the placeholder report of a run that has just started. Its verdict is unknown.

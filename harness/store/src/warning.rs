@@ -19,10 +19,12 @@ pub struct Warning {
     pub text: String,
 }
 
-/// The problem that a [`Warning`] reports.
+/// The problem that a [`Warning`] reports. A suite prints its warnings in the order of this list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WarningKind {
+    /// The nodes may have had a message storm, or were still gossiping fast when the run ended.
+    HeavyTraffic,
     /// The fault schedule is valid, but probably not what was intended.
     Schedule,
     /// An option is valid, but probably has another effect than was intended.
@@ -77,8 +79,6 @@ pub enum WarningKind {
     FailedLeave,
     /// A node stopped working after one of its files was damaged, and counts as down.
     WrittenOff,
-    /// The nodes passed one message around until the end of the run.
-    Circulation,
     /// A simulated node never became idle.
     Throttled,
     /// A simulated node did too much work after its stdin was closed.
@@ -122,7 +122,7 @@ impl WarningKind {
             | WarningKind::NeededReads
             | WarningKind::FailedJoin
             | WarningKind::FailedLeave
-            | WarningKind::Circulation
+            | WarningKind::HeavyTraffic
             | WarningKind::Throttled
             | WarningKind::SlowExit
             | WarningKind::UnreachableAddress => true,

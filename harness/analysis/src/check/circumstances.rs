@@ -9,20 +9,11 @@ use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{Requirements, circulation, damage, exits, progress, sockets, stuck};
+use super::{Requirements, damage, exits, progress, sockets, stuck};
 
 /// Returns the circumstances that the engine has reported, and those that its records show.
 pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
     let mut circumstances = run.circumstances.clone();
-    for circumstance in &mut circumstances {
-        if let Some(node) = circulation::kept_busy(run, circumstance) {
-            circumstance.text = format!(
-                "{} kept receiving circulating messages and never became idle, so the simulator \
-                 slowed it down",
-                run.nodes[node]
-            );
-        }
-    }
 
     // A node that responds to its peers but not to clients is usually excused, because it may be a
     // follower. Remove that excuse for a *stuck* member, which has stopped answering a kind of
@@ -60,14 +51,11 @@ pub(super) fn until(run: &FinishedRun, end: Time) -> RangeInclusive<Nanos> {
 }
 
 /// Returns a warning if the simulator throttled (slowed down) a busy node after the startup, unless
-/// an anomaly has reported it or the warning about circulating messages explains it.
+/// an anomaly has reported it.
 pub(super) fn throttling_warning(run: &FinishedRun, verdict: &Verdict) -> Option<Warning> {
     let is_reported = verdict.anomalies.iter().any(|anomaly| {
         anomaly.excuse == Some(CircumstanceKind::Throttled)
-            || matches!(
-                anomaly.kind,
-                AnomalyKind::SimulatorLimit | AnomalyKind::MessageStorm
-            )
+            || anomaly.kind == AnomalyKind::SimulatorLimit
     });
     if is_reported {
         return None;
@@ -80,7 +68,6 @@ pub(super) fn throttling_warning(run: &FinishedRun, verdict: &Verdict) -> Option
         .filter(|each| {
             each.kind == CircumstanceKind::Throttled && period.contains(each.period.end())
         })
-        .filter(|each| circulation::kept_busy(run, each).is_none())
         .collect();
     throttled.dedup_by_key(|each| each.node);
 

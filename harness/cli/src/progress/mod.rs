@@ -106,7 +106,7 @@ fn traffic_note(traffic: &HeavyTraffic, test: Option<&str>) -> String {
     };
     let mut note = format!(
         "note: {place}the nodes have sent {} messages for {} so far\n      \
-         The most frequent of the latest ones has just gone from {} to {}:\n      \
+         A typical one has just gone from {} to {}:\n      \
          {}",
         grouped(traffic.messages),
         counted(traffic.operations, "operation", "operations"),
@@ -114,10 +114,13 @@ fn traffic_note(traffic: &HeavyTraffic, test: Option<&str>) -> String {
         traffic.dest,
         excerpt(traffic.body.as_bytes(), MAX_QUOTED_MESSAGE),
     );
-    if traffic.is_circulating {
+    if let Some(link) = &traffic.busy_link {
         note += &format!(
-            "\nhelp: such messages keep circulating, which slows down the simulation\n      \
-             If you did not intend that, {REMEDY}."
+            "\nhelp: {} has received {} messages from {} in the last simulated second\n      \
+             If you did not intend that, {REMEDY}.",
+            link.dest,
+            grouped(link.deliveries),
+            link.src,
         );
     }
     note
@@ -221,27 +224,31 @@ mod tests {
     }
 
     #[test]
-    fn traffic_note_gives_advice_only_if_the_message_circulates() {
+    fn traffic_note_gives_advice_only_if_a_link_is_busy() {
         let mut traffic = HeavyTraffic {
             messages: 123_456,
             operations: 90,
             body: swelkie_protocol::Body::encode(&serde_json::json!({"type": "tell"})),
             src: "n1".into(),
             dest: "n2".into(),
-            is_circulating: false,
+            busy_link: None,
         };
         insta::assert_snapshot!(traffic_note(&traffic, None), @r#"
         note: the nodes have sent 123,456 messages for 90 operations so far
-              The most frequent of the latest ones has just gone from n1 to n2:
+              A typical one has just gone from n1 to n2:
               {"type":"tell"}
         "#);
 
-        traffic.is_circulating = true;
+        traffic.busy_link = Some(swelkie_engine::BusyLink {
+            src: "n0".into(),
+            dest: "n1".into(),
+            deliveries: 2500,
+        });
         insta::assert_snapshot!(traffic_note(&traffic, Some("3b")), @r#"
         note: in `3b`, the nodes have sent 123,456 messages for 90 operations so far
-              The most frequent of the latest ones has just gone from n1 to n2:
+              A typical one has just gone from n1 to n2:
               {"type":"tell"}
-        help: such messages keep circulating, which slows down the simulation
+        help: n1 has received 2,500 messages from n0 in the last simulated second
               If you did not intend that, pass on only what is new, and wait before resending.
         "#);
     }

@@ -368,9 +368,13 @@ fn is_sign_of_life(line: &str) -> bool {
 }
 
 /// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile and the
-/// [lines](is_sign_of_life) that depend on the load of the machine.
+/// [lines](is_sign_of_life) that depend on the load of the machine. The note about the traffic of a
+/// slow simulation depends on the machine too.
 pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes)
+    let traffic_note = r"(?m)^note: .*the nodes have sent .* so far\n.*\n.*\n(help: .*\n.*\n)?";
+    regex_lite::Regex::new(traffic_note)
+        .expect("a regular expression")
+        .replace_all(&String::from_utf8_lossy(bytes), "")
         .split_inclusive('\n')
         .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE) && !is_sign_of_life(line))
         .collect()

@@ -111,7 +111,10 @@ fn builtin_anomaly_names_are_not_special() {
         let run = Run::sim("broadcast", "flood");
         let report = checked_by(run, &format!("echo {name}; exit 1")).report();
         assert_eq!(report.headline, name);
-        assert_eq!(swelkie_report::advice::for_cause(&report.causes[0]), None);
+        assert_eq!(
+            swelkie_report::advice::for_cause(&report, &report.causes[0]),
+            None
+        );
     }
 }
 

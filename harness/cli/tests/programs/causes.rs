@@ -102,7 +102,7 @@ fn cause_keys_are_stable_across_seeds() {
             let cause = &report.causes[0];
             let has_one_common_cause = ["lost/not-retried", "overwritten"].contains(&key);
             assert_eq!(
-                advice::for_cause(cause).is_some(),
+                advice::for_cause(&report, cause).is_some(),
                 has_one_common_cause,
                 "{key}"
             );
@@ -493,7 +493,7 @@ fn transactions_get_no_counter_advice() {
         "",
     );
     let cause = report.causes.iter().find(|it| it.key == "overwritten");
-    let advice = cause.and_then(advice::for_cause).unwrap();
+    let advice = advice::for_cause(&report, cause.unwrap()).unwrap();
     assert!(!advice.contains("per node"), "{advice}");
 }
 
@@ -561,7 +561,7 @@ fn simulate_lookalike(workload: &str, bug: &str, seed: u64, faults: &str) -> Rep
 fn advised(report: &Report) -> Vec<Reason> {
     let causes = report.causes.iter();
     causes
-        .filter(|cause| advice::for_cause(cause).is_some())
+        .filter(|cause| advice::for_cause(report, cause).is_some())
         .filter_map(|cause| cause.reason)
         .collect()
 }

@@ -75,7 +75,7 @@ fn simulation_ends_a_storm_deterministically() {
         let run = simulated("storm.py");
         let report = run.report();
         // The node would exit at the end of its input, but never gets that far.
-        assert!(!warning_text(&report).contains("Let your node exit"));
+        assert!(!warning_text(&report).contains("kept working"));
         (
             assert_storm(&report).to_owned(),
             run.bytes("messages.jsonl"),
@@ -89,13 +89,13 @@ fn simulation_ends_a_storm_deterministically() {
 
 #[test]
 #[ignore = "takes minutes"]
-fn nightly_endless_steady_traffic_is_shown_as_circulation() {
+fn nightly_endless_steady_traffic_gets_a_warning() {
     let report = simulated("never_idle.pl").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
 
     // The simulator throttles the nodes, but they have no loop of their own.
     let kinds: Vec<WarningKind> = report.warnings.iter().map(|each| each.kind).collect();
-    assert!(kinds.contains(&WarningKind::Circulation), "{kinds:?}");
+    assert!(kinds.contains(&WarningKind::HeavyTraffic), "{kinds:?}");
     assert!(!kinds.contains(&WarningKind::Throttled), "{kinds:?}");
 }
 
@@ -233,15 +233,11 @@ fn slow_simulation_shows_its_traffic_once() {
         .spawn()
         .unwrap();
     eventually("the note", || {
-        project.read("stderr").contains("keep circulating")
+        project.read("stderr").contains("only what is new")
     });
     kill_process(Pid::from_child(&child), Signal::INT).unwrap();
     child.wait().unwrap();
 
     let progress = project.read("stderr");
-    assert_eq!(
-        progress.matches("The most frequent").count(),
-        1,
-        "{progress}"
-    );
+    assert_eq!(progress.matches("A typical one").count(), 1, "{progress}");
 }

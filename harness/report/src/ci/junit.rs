@@ -265,7 +265,7 @@ fn failure_text(report: &Report) -> String {
             "\n{}: {description}\n",
             cause.label(&report.anomalies)
         );
-        if let Some(advice) = advice::for_cause(cause) {
+        if let Some(advice) = advice::for_cause(report, cause) {
             let _ = writeln!(text, "likely cause: {advice}");
         }
     }

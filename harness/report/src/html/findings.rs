@@ -22,6 +22,8 @@ pub(super) struct Findings<'a> {
     pub causes: &'a [Cause],
     pub cluster: Cluster<'a>,
     pub workload: &'a str,
+    /// The report of the run, or `None` for a checked history.
+    pub report: Option<&'a Report>,
 }
 
 impl<'a> Findings<'a> {
@@ -31,6 +33,7 @@ impl<'a> Findings<'a> {
             causes: &report.causes,
             cluster: report.into(),
             workload: report.spec.workload(),
+            report: Some(report),
         }
     }
 
@@ -66,6 +69,10 @@ impl<'a> Findings<'a> {
             (Some(_), None) => ("", ""),
         };
 
+        let advice = self
+            .report
+            .and_then(|report| advice::for_cause(report, cause));
+
         html! {
             div.cause {
                 a.kind href=[target] { (safe_line(&cause.label(self.anomalies))) }
@@ -75,7 +82,7 @@ impl<'a> Findings<'a> {
                     p.sentence { (page::with_code(&safe_line(sentence))) }
                 }
                 div.rest {
-                    @if let Some(advice) = advice::for_cause(cause) { p.advice { (page::advice(advice)) } }
+                    @if let Some(advice) = advice { p.advice { (page::advice(advice)) } }
                     button.jump type="button" { "Show in the timeline" }
                     @if !explanation.is_empty() || listed.len() > 1 {
                         details {

@@ -176,6 +176,7 @@ pub(super) fn render_history(
         causes: &group_by_kind(&verdict.anomalies),
         cluster,
         workload,
+        report: None,
     };
     let body = html! {
         @if !verdict.anomalies.is_empty() {

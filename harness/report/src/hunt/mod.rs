@@ -101,7 +101,7 @@ impl HuntFinding {
 
     /// Returns advice about the likely bug, if there is any for this cause.
     fn advice(&self) -> Option<&'static str> {
-        advice::for_cause(self.cause()?)
+        advice::for_cause(&self.report, self.cause()?)
     }
 
     fn frequency(&self) -> Option<String> {

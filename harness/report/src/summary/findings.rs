@@ -122,7 +122,7 @@ fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: 
     let kinds = out.paint(&safe(&cause.label(&report.anomalies)), BAD);
     let heading = counterexample::cause_heading(cause, &report.anomalies, report.into());
     write_item(out, &kinds, heading.as_deref(), text);
-    if let Some(advice) = advice::for_cause(cause) {
+    if let Some(advice) = advice::for_cause(report, cause) {
         out.wrapped(&format!("      likely cause: {advice}"), 6);
     }
 

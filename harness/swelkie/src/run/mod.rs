@@ -25,7 +25,7 @@ use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::programs::is_compiled;
 use swelkie_engine::{Config, EndReason, ViolationKind};
 use swelkie_spec::RunSpec;
-use swelkie_store::report::{Reason, Report};
+use swelkie_store::report::{Reason, Report, RouteDoubt, WarningKind};
 use swelkie_store::store::Store;
 use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::{debug, info, info_span};
@@ -239,6 +239,25 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.warnings = [resolved.warnings.clone(), checked.warnings].concat();
 }
 
+/// Moves the warning about heavy traffic to the front, and removes the remarks that would blame its
+/// effects on something else.
+fn lead_with_heavy_traffic(report: &mut Report) {
+    let mut misleading = vec![
+        WarningKind::NeededReads,
+        WarningKind::Throttled,
+        WarningKind::SlowExit,
+    ];
+    if report.route_doubt.is_some() {
+        report.route_doubt = Some(RouteDoubt::HeavyTraffic);
+        // This warning states the original doubt.
+        misleading.push(WarningKind::Propagation);
+    }
+
+    let warnings = &mut report.warnings;
+    warnings.retain(|warning| !misleading.contains(&warning.kind));
+    warnings.sort_by_key(|warning| warning.kind != WarningKind::HeavyTraffic);
+}
+
 /// Fills in what the engine and the driver observed, and appends their warnings.
 fn record_execution(report: &mut Report, resolved: &Resolved, execution: UncheckedRun) {
     let outcome = execution.outcome;
@@ -252,6 +271,9 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.warnings.extend(run_warnings.into_iter().flatten());
     report.warnings.extend(execution.store_warnings);
     report.warnings.extend(execution.driver_warnings);
+    if report.has_heavy_traffic() {
+        lead_with_heavy_traffic(report);
+    }
 
     // If the run hit a limit of the simulator, suggest a live run. Do not suggest one if the nodes
     // need hosts of their own, because they reach each other's sockets only in a simulation.

@@ -302,7 +302,7 @@ fn canceled_run_keeps_its_warnings_and_its_directory() {
     ];
     let spec = &mut tests[0].spec;
     spec.node_count = Some(2);
-    spec.latency = Some(Duration::from_millis(10));
+    spec.latency = Some(Duration::from_millis(1));
     spec.time_limit = Some(Duration::from_secs(1_000_000));
     spec.no_store = None;
     spec.no_report = Some(true);
@@ -615,7 +615,7 @@ fn added_tests_show_each_defect_of_the_node_once() {
 
     let only_added = warnings_of(&[test("first", true), test("second", true)]);
     assert_eq!(only_added.len(), 1, "{only_added:?}");
-    assert!(only_added[0].starts_with("first: a message kept circulating"));
+    assert!(only_added[0].starts_with("first: n0 received"));
 
     let with_original = warnings_of(&[test("added", true), test("original", false)]);
     assert_eq!(with_original.len(), 2, "{with_original:?}");

@@ -2,11 +2,11 @@
 
 mod answering;
 mod archive;
-mod circulation;
 mod early_stop;
 mod excuses;
 mod followers;
 mod hangs;
+mod heavy_traffic;
 mod interruption;
 mod links;
 mod mutations;
