@@ -38,9 +38,8 @@
 //! | `node_assertions` | The assertions that the nodes make about their own state hold. | All workloads |
 //! | `races` | Go's race detector has reported no data race. | All workloads |
 //!
-//! Three more modules compute metrics. `stats` counts operations and measures their latencies.
-//! For `broadcast` and `g-set`, `visibility` measures how fast values reach each node, and
-//! `set_full` computes the statistics that Maelstrom reports.
+//! Two more modules compute metrics. `stats` counts operations and measures their latencies.
+//! For `broadcast` and `g-set`, `set_full` computes the statistics that Maelstrom reports.
 //!
 //! # Examples
 //! ```
@@ -132,8 +131,6 @@ pub mod unique_ids;
 mod value_table;
 mod verdict;
 mod violation_kind;
-#[doc(hidden)]
-pub mod visibility;
 mod whereabouts;
 
 pub use builder::HistoryBuilder;

@@ -202,8 +202,6 @@ mod tests {
         let after = |millis| Some(Metric::Duration(ms(millis)));
         assert_eq!(metric("stable-latency.urgent.max"), after(18));
         assert_eq!(metric("stable-latency.bulk.max"), after(48));
-        assert_eq!(metric("visibility.time-to-all.urgent.max"), after(1000));
-        assert_eq!(metric("visibility.reached-all"), Some(Metric::Count(2)));
         assert_eq!(metric("lost-count"), Some(Metric::Count(0)));
         let mut catalog = MetricCatalog::default();
         register_metrics(&mut catalog, &RULES);

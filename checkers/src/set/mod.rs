@@ -60,14 +60,15 @@ use crate::history::{History, Value};
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 use crate::verdict::Verdict;
-use crate::{liveness, set_full, visibility};
+use crate::{liveness, set_full};
 use findings::FinalReadCounts;
+use ledger::Ledger;
 use scan::ReadScan;
 
 pub use crate::whereabouts::{NodeValues, Presence, Whereabouts};
 pub use audience::Audiences;
 pub use fresh::check_fresh;
-pub(crate) use ledger::{Ledger, Read, Reads};
+pub(crate) use ledger::{Read, Reads};
 pub use pooled::check_pooled;
 pub use rules::{Duplicates, Rules};
 
@@ -81,9 +82,8 @@ pub const ARRIVED_LATENCY: &str = "arrived-latency";
 
 /// Checks a set history in which every node must receive every value.
 ///
-/// The verdict includes the metrics of [`set_full`] and [`visibility`], and
-/// `<prefix>.anomalies.<kind>`. The latter counts values, or pairs of value and node for
-/// `vanished`, `duplicate` and `leaked`.
+/// The verdict includes the metrics of [`set_full`], and `<prefix>.anomalies.<kind>`. The latter
+/// counts values, or pairs of value and node for `vanished`, `duplicate` and `leaked`.
 ///
 /// Adds must have [`Value::Interned`] inputs, and successful reads
 /// [`Value::ReadDiff`] outputs. Otherwise the verdict is unknown.
@@ -108,7 +108,6 @@ pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audien
     let pooled = set_full::analyze(history, rules, &reads, audiences);
     pooled.write_metrics(rules.prefix, &mut verdict);
     set_full::measure_read_gap(history, rules, &mut verdict.metrics);
-    visibility::measure(history, rules, &ledger, &reads, &mut verdict.metrics);
     verdict
 }
 
@@ -190,7 +189,6 @@ pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
     let acknowledged_lost = format!("{}.{ACKNOWLEDGED_LOST}", rules.prefix);
     catalog.add(MetricKind::Count, acknowledged_lost);
     set_full::register_metrics(catalog, rules.prefix);
-    visibility::register_metrics(catalog, rules.prefix);
 }
 
 /// Registers the metrics that [`check_with_audiences`] sets in addition to those of [`check`].
@@ -204,7 +202,6 @@ pub fn register_audience_metrics(
         rules.anomaly_metric(&AnomalyKind::Leaked),
     );
     set_full::register_class_metrics(catalog, rules.prefix, classes);
-    visibility::register_class_metrics(catalog, rules.prefix, classes);
 }
 
 #[cfg(test)]

@@ -358,8 +358,8 @@ impl RunSpec {
         let name = assertion.name();
         if matches!(name, "time.recovery" | "time.first-success") {
             vec![limit]
-        } else if matches!(name.split('.').nth(1), Some("visibility" | "lag")) {
-            // These times count from a write, which can be anywhere in the main phase.
+        } else if name.split('.').nth(1) == Some("lag") {
+            // A lag counts from a write, which can be anywhere in the main phase.
             vec![limit.saturating_sub(self.time_limit()), limit]
         } else {
             Vec::new()

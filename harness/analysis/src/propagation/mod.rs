@@ -1,9 +1,9 @@
 //! Reconstructs how values propagated from the contents of messages.
 //!
 //! A value has reached a node once a message that contains it is delivered there. The
-//! `propagation` metrics use this definition, whereas the checkers' `visibility` metrics are based
-//! on reads. The journal is streamed after the run. Memory use is linear in the number of messages
-//! in flight and in values × nodes.
+//! `propagation` metrics use this definition, whereas the checkers' stable latency is based on
+//! reads. The journal is streamed after the run. Memory use is linear in the number of messages in
+//! flight and in values × nodes.
 //!
 //! ```text
 //!   messages.jsonl ─► bodies ─► values ─┬─► first arrivals ─► metrics

@@ -153,7 +153,6 @@ fn limit_also_replaces_that_of_a_test_added_to_a_challenge() {
 fn limit_that_needs_reads_conflicts_with_a_fixed_recovery() {
     let project = Project::new();
     for (workload, limit, status) in [
-        ("broadcast", "broadcast.visibility.time-to-all.max<3s", 254),
         ("broadcast", "time.recovery<3s", 254),
         ("broadcast", "time.first-success<3s", 254),
         ("kafka", "kafka.lag.max<3s", 254),

@@ -38,7 +38,6 @@ pub(crate) fn valid() -> Report {
     metrics.set("broadcast.read-gap", Metric::Duration(20 * MS));
     metrics.quantiles("broadcast.propagation.time-to-all", vec![90 * MS, 250 * MS]);
     metrics.count("broadcast.propagation.reached-all", 52);
-    metrics.count("broadcast.visibility.reached-all", 52);
     metrics.count("broadcast.propagation.hops.max", 3);
     metrics.set(
         "broadcast.propagation.redundant-deliveries",

@@ -237,10 +237,6 @@ fn pause_does_not_make_a_node_miss_a_limit() {
     for (keys, validity) in [
         ("assert = ['time.recovery < 5s']", Validity::Valid),
         ("assert = ['time.recovery < 3s']", Validity::Invalid),
-        (
-            "assert = ['g-set.visibility.time-to-all.max < 7s']",
-            Validity::Valid,
-        ),
     ] {
         assert_eq!(simulate::<Late>(options(keys)).validity, validity, "{keys}");
     }
