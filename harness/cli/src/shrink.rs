@@ -42,7 +42,8 @@ pub(crate) struct ShrinkArguments {
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
     /// Execute N runs in parallel [default: one per core, or three if they are live]
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::count)]
+    #[arg(long, short = 'j', value_name = "N")]
+    #[arg(allow_negative_numbers = true, value_parser = parse::count)]
     jobs: Option<usize>,
 }
 

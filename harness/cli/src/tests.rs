@@ -99,6 +99,26 @@ fn clap_definition_is_consistent() {
 }
 
 #[test]
+fn jobs_has_its_short_form_in_every_command() {
+    let program = Cli::command();
+    let mut commands = vec![&program];
+    let mut with_jobs = Vec::new();
+    while let Some(command) = commands.pop() {
+        commands.extend(command.get_subcommands());
+
+        let mut options = command.get_arguments();
+        if let Some(jobs) = options.find(|option| option.get_long() == Some("jobs")) {
+            assert_eq!(jobs.get_short(), Some('j'), "{}", command.get_name());
+            with_jobs.push(command.get_name());
+        }
+    }
+
+    for name in ["compare", "shrink", "threshold"] {
+        assert!(with_jobs.contains(&name), "{name} is not in {with_jobs:?}");
+    }
+}
+
+#[test]
 fn defaults_match_maelstrom() {
     let options = accepted("");
     assert_eq!(options.nodes(), ["n0", "n1", "n2", "n3", "n4"]);
