@@ -65,14 +65,14 @@ const RUST_TUTORIAL: &str = "gossip-in-rust.md";
 /// Separator between the outputs of consecutive commands.
 const SEPARATOR: &str = "\u{1}";
 
-/// Returns the README and the guide's pages, by path.
+/// Returns the README, the map of the code and the guide's pages, by path.
 fn pages() -> BTreeMap<PathBuf, String> {
     let harness = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let guide = fs::read_dir(harness.join("guide")).unwrap();
     let files = guide.map(|file| file.unwrap().path());
     let pages = files.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages
-        .chain([harness.join("../README.md")])
+        .chain([harness.join("../README.md"), harness.join("README.md")])
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
         .collect()
 }
@@ -298,11 +298,7 @@ fn rust_tutorial_matches_its_output() {
 /// The README shows a live run. This test simulates it, so that the lines do not depend on timing.
 #[test]
 fn first_command_of_the_readme_prints_its_summary() {
-    let pages = pages();
-    let (_, readme) = pages
-        .iter()
-        .find(|(path, _)| path.ends_with("README.md"))
-        .unwrap();
+    let readme = include_str!("../../../README.md");
     let (_, rest) = readme.split_once("\ncargo run -- ").unwrap();
     let (arguments, rest) = rest.split_once('\n').unwrap();
     let (_, rest) = rest.split_once("```text\n").unwrap();
@@ -485,6 +481,19 @@ fn tour_of_the_code_names_existing_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     for file in files {
         assert!(root.join(file).exists(), "{file}");
+    }
+}
+
+#[test]
+fn map_lists_every_crate() {
+    let map = include_str!("../../README.md");
+    let harness = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    for entry in fs::read_dir(harness).unwrap() {
+        let entry = entry.unwrap();
+        if entry.path().join("Cargo.toml").exists() {
+            let row = format!("| `harness/{}` |", entry.file_name().to_string_lossy());
+            assert!(map.contains(&row), "the map has no row {row}");
+        }
     }
 }
 
