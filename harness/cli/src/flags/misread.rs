@@ -13,12 +13,11 @@ use swelkie_spec::Key;
 
 /// The options that some commands lack, or spell differently. Each entry has the name
 /// that was typed, the option that the command may have instead, and an example of its value.
-const COUNTERPARTS: [(&str, &str, &str); 10] = [
+const COUNTERPARTS: [(&str, &str, &str); 9] = [
     ("n", "node-count", "25"),
     ("trials", "stress-count", "10"),
     ("out", "store", "DIR"),
     ("nodes", "node-count", "25"),
-    ("nemesis", "loss", "5%"),
     ("stress-count", "trials", "1000"),
     ("test-count", "trials", "1000"),
     ("store", "out", "DIR"),
@@ -211,6 +210,17 @@ fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Opti
     if !MEASURING_COMMANDS.into_iter().any(is_selected) {
         return None;
     }
+
+    // Of the measuring commands, only the search lacks these options.
+    for (key, value) in [(Key::Faults, "FILE"), (Key::Nemesis, "partition")] {
+        if name == key.name() {
+            return Some(format!(
+                "to inject faults, use `compare` with a contender for each setting, as in\n      \
+                 swelkie compare --sim --contender 'k3=./node 3' --contender 'k5=./node 5' \
+                 --{name} {value}"
+            ));
+        }
+    }
     MEASURING_COMMANDS.into_iter().find_map(|path| {
         let command = path
             .iter()
@@ -323,7 +333,11 @@ mod tests {
             ("compare --n 25", "`--node-count 25`"),
             ("compare --vary fanout", "of `swelkie lab threshold`"),
             ("lab threshold --nodes 25", "`--node-count 25`"),
-            ("lab threshold --nemesis loss", "`--loss 5%`"),
+            (
+                "lab threshold --nemesis kill",
+                "swelkie compare --sim --contender",
+            ),
+            ("lab threshold --faults=a.toml", "5' --faults FILE"),
             ("lab threshold --sort median", "of `swelkie compare`"),
             ("compare --topolgy grid", "'--topology'"),
         ] {

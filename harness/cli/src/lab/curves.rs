@@ -15,14 +15,11 @@ use swelkie_lab::runner::Control;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
 use swelkie_report::summary::safe;
 
-use super::program::{self, NodeProgram};
+use super::program::{self, NodeProgram, WatchedProgram};
 use super::progress::ExperimentProgress;
 use super::{RunFlags, execute, results};
 use crate::error::usage_error;
 use crate::{cores, print};
-
-/// The file in the directory of the results that has the schedule for `swelkie compare`.
-const SCHEDULE_FILE: &str = "faults.toml";
 
 /// Measures `curves` in sequence, and stores them in `directory`. Whatever ends the search, the
 /// finished runs are reported. Returns the exit status.
@@ -50,9 +47,10 @@ pub(super) fn run(
 
     let mut reported = Ok(());
     if !curves.is_empty() {
-        // Ignore an error from storing the schedule. If the directory cannot be written, storing
-        // the results has failed too, and that error is reported below.
-        let commands = compare_commands(&curves, program, directory).unwrap_or_default();
+        let commands: Vec<String> = curves
+            .iter()
+            .filter_map(|curve| Some(program.compare_command(&curve.rematch()?, curve.cell())))
+            .collect();
         if !flags.common.quiet {
             print(&format_summary(&curves, &commands, directory))?;
         }
@@ -93,6 +91,7 @@ fn measure(
     control: Control,
     progress: &ExperimentProgress,
 ) -> Result<()> {
+    let program = WatchedProgram { program, progress };
     for index in 0..curves.len() {
         progress.start_task(index);
         if curves.len() > 1 && !control.stop.load(Ordering::Relaxed) {
@@ -102,7 +101,7 @@ fn measure(
             if let Some(runs) = curves[index].next_runs() {
                 progress.show_status(index, &safe(&runs));
             }
-            let step = curves[index].advance(program, seed, control);
+            let step = curves[index].advance(&program, seed, control);
             // Store each result before printing it, so that not even SIGKILL loses a printed
             // result.
             if !curves[index].is_empty() {
@@ -138,53 +137,32 @@ fn store(curves: &[Curve], directory: &Path) -> Result<()> {
         .map_err(usage_error)
 }
 
-/// Returns the commands that compare the program with a built-in strategy. Stores the schedule
-/// that the commands need in `directory`.
-fn compare_commands(
-    curves: &[Curve],
-    program: &NodeProgram,
-    directory: &Path,
-) -> Result<Vec<String>> {
-    let mut commands = Vec::new();
-    for curve in curves {
-        let Some(rematch) = curve.rematch() else {
-            continue;
-        };
-        // All curves have the same faults, so they share the file.
-        let mut file = None;
-        if let Some(schedule) = program.comparison_schedule(curve.cell())? {
-            let path = file.insert(directory.join(SCHEDULE_FILE));
-            fs::write(path, schedule.text().as_bytes())?;
-        }
-        commands.push(program.compare_command(&rematch, curve.cell(), file.as_deref())?);
-    }
-    Ok(commands)
-}
-
-/// Formats the answers. To keep them on the screen, most measurements are left to the HTML report.
+/// Formats the measurements, and then the answers, which come last so that they stay on the screen.
 fn format_summary(curves: &[Curve], commands: &[String], directory: &Path) -> String {
     let mut out = results::summary_writer();
-    for (index, curve) in curves.iter().enumerate() {
-        if index > 0 {
-            out.blank_line();
+    for curve in curves {
+        out.line(&format!("{}:", curve.heading()));
+        results::write_table(&mut out, &curve.table());
+        for paragraphs in [curve.notes(), curve.remarks()] {
+            if !paragraphs.is_empty() {
+                out.blank_line();
+            }
+            for paragraph in paragraphs {
+                out.wrapped(&safe(&paragraph), 2);
+            }
         }
-        for sentence in curve.conclusion() {
-            out.wrapped(&safe(&sentence), 2);
-        }
+        out.blank_line();
     }
 
-    if let [curve] = curves {
-        results::write_table(&mut out, &curve.brief_table());
-        for note in curve.brief_notes() {
-            out.wrapped(&safe(&note), 2);
-        }
-    }
-    out.blank_line();
     results::write_page_path(&mut out, directory);
-
     if let ([_], [command]) = (curves, commands) {
         out.line("To see your node beside its baseline under the same conditions, run:");
         out.line(&safe(command));
+    }
+
+    out.blank_line();
+    for sentence in curves.iter().flat_map(Curve::conclusion) {
+        out.wrapped(&safe(&sentence), 2);
     }
     out.into_text()
 }

@@ -5,7 +5,6 @@
 
 mod curves;
 mod execute;
-mod faults;
 mod program;
 mod progress;
 mod results;

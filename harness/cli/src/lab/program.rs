@@ -4,13 +4,13 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fmt;
-use std::path::Path;
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
 use itertools::Itertools as _;
+use rand::RngExt as _;
 use swelkie::internal::{Plan, postpone_html};
 use swelkie::{
     Concurrency, ExitStatus, Harness, InputFile, Keep, LatencyDistribution, LatencyShape, Rate,
@@ -18,19 +18,18 @@ use swelkie::{
 };
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_engine::Progress;
 use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
-use swelkie_lab::curve::{MetFaults, Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
-use swelkie_lab::estimate::format_significant;
+use swelkie_lab::curve::{Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
 use swelkie_lab::threshold::placeholder;
-use swelkie_protocol::units::{HumanDuration, exact_duration};
+use swelkie_protocol::units::HumanDuration;
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
 use swelkie_store::Watcher;
-use swelkie_store::report::WarningKind;
 
-use super::faults::{self, StoppedNodes};
+use super::progress::ExperimentProgress;
 use crate::error::bail_usage;
 use crate::{environment, print, terminal, test};
 
@@ -40,10 +39,6 @@ const WORKLOAD: &str = "broadcast";
 /// more interval between broadcasts. At a low rate, such an interval would give the values much
 /// more time to spread before the final reads.
 const LOAD_SLACK: Duration = Duration::from_millis(10);
-
-/// The minimum number of clients per node in a run with faults. If a cluster is small, each node
-/// gets more clients: two for each value that clients send to the average node.
-const CLIENTS_PER_NODE: usize = 16;
 
 /// The number of runs per contender in the suggested `swelkie compare` command. With this many, a
 /// loss of 1% shows as about ten lost values.
@@ -114,7 +109,7 @@ impl NodeProgram {
     }
 
     /// Returns the specification of a run under the conditions of `cell`, without its broadcasts.
-    fn conditions(&self, value: &str, cell: &Cell) -> Result<RunSpec, UsageError> {
+    fn conditions(&self, value: &str, cell: &Cell) -> RunSpec {
         let topology = match &cell.topology {
             CellTopology::Shape(shape) => TopologyChoice::Shape(*shape),
             CellTopology::File { name, .. } => TopologyChoice::File(InputFile::new(name)),
@@ -124,6 +119,7 @@ impl NodeProgram {
             sim: Some(true),
             node_count: Some(cell.nodes as usize),
             topology: Some(topology),
+            loss: (cell.loss > 0.0).then_some(cell.loss),
             time_limit: Some(self.load()),
             // Wait a fixed time before the final reads. Most of these runs lose values, and Swelkie
             // would otherwise repeat the reads again and again.
@@ -132,83 +128,40 @@ impl NodeProgram {
             ..self.with_value(value)
         };
         spec.set_latency(cell.latency);
-
-        // Keep the faults active while the nodes resend lost values after the last broadcast. All
-        // faults are healed at the time limit, so extend the time limit to cover the wait for the
-        // final reads. Shorten the recovery phase, which follows the heal, as far as planning
-        // allows.
-        if let Some(file) = &cell.faults
-            && faults::has_faults(file.spec.document())
-        {
-            let wait = spec.recovery().timeout;
-            spec.recovery = Some(Duration::ZERO);
-            spec.faults = Some(ScheduleSpec::clone(&file.spec).into());
-            let after_heal = Plan::with_harness(&spec, &self.harness)?.recovery();
-            spec.time_limit = Some(self.load() + wait.saturating_sub(after_heal));
-        }
-        Ok(spec)
+        spec
     }
 
-    /// Checks that the schedule of `cell` fits its cluster. Returns the warnings about the schedule.
-    pub(super) fn check_schedule(&self, cell: &Cell) -> Result<Vec<String>> {
-        let Some(file) = &cell.faults else {
-            return Ok(Vec::new());
-        };
-        if let Some(period) = file.first_random_period()
-            && self.load() < period.end
-        {
-            // Suggest about three times the minimum, so that a run has several faults.
-            let rate = VALUES_PER_RUN as f64 / (3.0 * period.end.as_secs_f64());
-            bail_usage!(
-                "to measure the random faults of {}, the broadcasts must span at least {}\n\
-                 help: spread the {VALUES_PER_RUN} values of a run over more time with `--rate {}`",
-                file.name,
-                exact_duration(period.end),
-                format_significant(rate, 1)
-            );
+    /// Gives `spec` its broadcasts, each at a random node. The only reads are then the final ones.
+    fn add_broadcasts(&self, spec: &mut RunSpec, seed: Seed) -> Result<(), UsageError> {
+        let nodes = spec.nodes();
+        let mut origins = seed.fork("origins");
+        let mut values_per_node = vec![0; nodes.len()];
+        let mut document = Document::default();
+        for value in 0..VALUES_PER_RUN as u32 {
+            let origin = origins.random_range(0..nodes.len());
+            values_per_node[origin] += 1;
+            document.operation.push(OperationTable {
+                at: HumanDuration(self.interval * value).into(),
+                node: nodes[origin].clone().into(),
+                f: "broadcast".to_owned(),
+                value: Some(value.to_string()),
+            });
         }
 
-        // Plan with the user's original schedule, so that errors can point into its file. The
-        // schedules of the actual runs are generated, and have no file.
-        let spec = RunSpec {
-            faults: Some(ScheduleSpec::clone(&file.spec).into()),
-            ..self.conditions("", cell)?
-        };
-        let plan = Plan::with_harness(&spec, &self.harness)?;
-        let warnings = plan.warnings().iter();
-        let about_schedule = warnings.filter(|warning| warning.kind == WarningKind::Schedule);
-        Ok(about_schedule.map(ToString::to_string).collect())
-    }
+        // Provide a client for every value of the busiest node. If a node is slow to answer, a
+        // broadcast could otherwise find all its clients busy, and would never be sent.
+        spec.concurrency = values_per_node.into_iter().max().map(Concurrency::PerNode);
 
-    /// Returns the schedule that [`NodeProgram::compare_command`] needs, if it needs one.
-    pub(super) fn comparison_schedule(
-        &self,
-        cell: &Cell,
-    ) -> Result<Option<ScheduleSpec>, UsageError> {
-        let mut document = faults::document(cell, self.load());
-        // Without a schedule from the user, the command needs only `--loss`.
-        if cell.faults.is_none() || document == Document::default() {
-            return Ok(None);
-        }
-        if faults::has_faults(&document) {
-            document.operations_until = Some(HumanDuration(self.load()).into());
-        }
-        ScheduleSpec::new(document)
-            .map(Some)
-            .map_err(UsageError::Schedule)
+        let schedule = ScheduleSpec::new(document).map_err(UsageError::Schedule)?;
+        spec.faults = Some(schedule.into());
+        Ok(())
     }
 
     /// Returns the `compare` command that runs two contenders under the conditions of `cell`: the
     /// program with its parameter at `rematch.setting`, and the built-in strategy
-    /// `rematch.baseline`. `schedule` is the file that has the
-    /// [`NodeProgram::comparison_schedule`].
-    pub(super) fn compare_command(
-        &self,
-        rematch: &Rematch,
-        cell: &Cell,
-        schedule: Option<&Path>,
-    ) -> Result<String, UsageError> {
-        let run = self.conditions(&rematch.setting, cell)?;
+    /// `rematch.baseline`.
+    pub(super) fn compare_command(&self, rematch: &Rematch, cell: &Cell) -> String {
+        let run = self.conditions(&rematch.setting, cell);
         let program = run.bin().iter().map(|bin| quote(bin.to_argument()));
         let contender = program.chain(run.args().iter().map(quote)).join(" ");
 
@@ -221,41 +174,21 @@ impl NodeProgram {
             latency: run.latency,
             latency_dist: (shape != LatencyShape::Constant)
                 .then_some(LatencyDistribution::Exact(shape)),
-            loss: (schedule.is_none() && cell.loss > 0.0).then_some(cell.loss),
+            loss: run.loss,
             // Double the rate, because half of the operations in a comparison are reads.
             rate: Some(Rate::PerSecond(2.0 * self.rate)),
             time_limit: run.time_limit,
             recovery: run.recovery,
-            faults: schedule.map(|path| InputFile::new(path).into()),
             ..RunSpec::default()
         };
-        Ok(format!(
+        format!(
             "{} compare --contender {} --builtin {} {} --stress-count {COMPARISON_RUNS}",
             self.harness.program_name(),
             quote(format!("mine={contender}")),
             quote(&rematch.baseline),
             options.to_arguments().iter().map(quote).join(" ")
-        ))
+        )
     }
-}
-
-/// Gives `spec` the faults of `cell`, and these `broadcasts`. The only reads are then the final ones.
-fn set_schedule(
-    spec: &mut RunSpec,
-    cell: &Cell,
-    load: Duration,
-    broadcasts: Vec<OperationTable>,
-) -> Result<(), UsageError> {
-    let document = Document {
-        operation: broadcasts,
-        ..faults::document(cell, load)
-    };
-    spec.faults = Some(
-        ScheduleSpec::new(document)
-            .map_err(UsageError::Schedule)?
-            .into(),
-    );
-    Ok(())
 }
 
 /// Formats the command as in a shell, such as `FANOUT={k} ./node.py --quiet`.
@@ -273,7 +206,13 @@ impl fmt::Display for NodeProgram {
     }
 }
 
-impl Program for NodeProgram {
+/// A program whose runs report to the progress display of a search.
+pub(super) struct WatchedProgram<'a> {
+    pub program: &'a NodeProgram,
+    pub progress: &'a ExperimentProgress,
+}
+
+impl Program for WatchedProgram<'_> {
     fn run(
         &self,
         value: &str,
@@ -281,93 +220,53 @@ impl Program for NodeProgram {
         seed: Seed,
         stop: &AtomicBool,
     ) -> Result<Option<ProgramRun>, ProgramError> {
-        self.harness.build.check()?;
-        let mut spec = self.conditions(value, cell).map_err(RunError::from)?;
+        let WatchedProgram { program, progress } = *self;
+        let harness = &program.harness;
+        harness.build.check()?;
+
+        let mut spec = program.conditions(value, cell);
         spec.seed = Some(seed);
-        let nodes = spec.nodes();
-        let times = cell.broadcast_times(VALUES_PER_RUN as u32, self.interval, seed);
+        program
+            .add_broadcasts(&mut spec, seed)
+            .map_err(RunError::from)?;
 
-        let mut stopped = StoppedNodes::default();
-        if cell.faults.is_some() {
-            // Add clients, because a broadcast to a paused node keeps its client busy, and that
-            // must not delay the other broadcasts.
-            spec.concurrency = Some(Concurrency::PerNode(
-                CLIENTS_PER_NODE.max(2 * VALUES_PER_RUN as usize / nodes.len()),
-            ));
-            set_schedule(&mut spec, cell, self.load(), Vec::new()).map_err(RunError::from)?;
-            let plan = Plan::with_harness(&spec, &self.harness).map_err(RunError::from)?;
-            stopped = StoppedNodes::planned(plan.schedule());
+        // Use a temporary store, because the arrival times of values are read from the stored
+        // journal.
+        let scratch = swelkie_drivers::scratch::create_in_memory()?;
+        let discarded = RunSpec {
+            store: Some(scratch.path().to_owned()),
+            keep: Some(Keep::None),
+            ..spec.clone()
+        };
+        let plan = Plan::with_harness(&discarded, harness).map_err(RunError::from)?;
+        environment::warn_about_dropped([&spec], harness);
+
+        let wait = plan.recovery();
+        let assignment = format!("{}={value}", program.parameter);
+        let report = plan.run(&mut RunWatcher {
+            assignment: &assignment,
+            progress,
+            stop,
+        })?;
+        if report.exit_status.is_interrupted() {
+            return Ok(None);
         }
-
-        // Some faults choose their targets during the run, so they may stop a node that was due to
-        // receive later broadcasts. In that case, repeat the run, and send those broadcasts to
-        // other nodes. The repeated run is identical up to the time of the stop.
-        let (report, schedule, after_heal, excused) = loop {
-            let broadcasts = stopped.broadcasts(&nodes, &times, seed);
-            set_schedule(&mut spec, cell, self.load(), broadcasts.clone())
-                .map_err(RunError::from)?;
-
-            // Use a temporary store, because the arrival times of values are read from the stored
-            // journal.
-            let scratch = swelkie_drivers::scratch::create_in_memory()?;
-            let discarded = RunSpec {
-                store: Some(scratch.path().to_owned()),
-                keep: Some(Keep::None),
-                ..spec.clone()
-            };
-            let plan = Plan::with_harness(&discarded, &self.harness).map_err(RunError::from)?;
-            environment::warn_about_dropped([&spec], &self.harness);
-
-            let after_heal = plan.recovery();
-            let timeout = plan.rpc_timeout();
-            let schedule = plan.schedule().clone();
-            let report = plan.run(&mut StopFlag(stop))?;
-            if report.exit_status.is_interrupted() {
-                return Ok(None);
-            }
-
-            stopped.add_observed(&schedule, &report);
-            if stopped.broadcasts(&nodes, &times, seed) == broadcasts {
-                let excused = faults::excused_broadcasts(&report, &broadcasts, timeout);
-                break (report, schedule, after_heal, excused);
-            }
-        };
-
-        let wait = Wait {
-            before_heal: spec.time_limit() - self.load(),
-            after_heal,
-        };
-        let met_faults = faults::met_faults(cell, &schedule, &report, self.load());
-        let Some(run) = measure(&report, wait, met_faults, &stopped, excused) else {
-            let assignment = format!("{}={value}", self.parameter);
+        let Some(run) = measure(&report, wait) else {
             return Err(Box::new(FailedRun { assignment, spec }));
         };
 
         if !report.violations.is_empty() {
-            self.warning
+            program
+                .warning
                 .call_once(|| terminal::warn_all(&Warnings::from_report(&report).lines()));
         }
         Ok(Some(run))
     }
 }
 
-/// The time from the end of the load to the final reads.
-#[derive(Clone, Copy)]
-struct Wait {
-    /// The part in which the faults continue.
-    before_heal: Duration,
-    after_heal: Duration,
-}
-
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
-/// `excused` is the number of values that a fault kept the nodes from accepting.
-fn measure(
-    report: &Report,
-    wait: Wait,
-    met_faults: MetFaults,
-    stopped: &StoppedNodes,
-    excused: u64,
-) -> Option<ProgramRun> {
+/// `wait` is the planned time from the end of the load to the final reads.
+fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
     if report.validity != Validity::Valid && !report.only_lost_values() {
         return None;
     }
@@ -378,45 +277,46 @@ fn measure(
     let acknowledged = metrics.count_of(&format!("{WORKLOAD}.acknowledged-count"));
     let reached_all = acknowledged - lost.as_f64() as u64;
 
-    // A value that is refused without an excuse counts as lost. Otherwise, a node could meet any
-    // target by refusing.
-    let required = VALUES_PER_RUN.saturating_sub(excused).max(acknowledged);
-
     // The nodes count as still sending if they sent anything in the second half of the wait.
     // Looking only at the last instant would miss a node with a slow timer.
-    let total_wait = wait.before_heal + wait.after_heal;
-    let end = report.milestones.settled? + wait.after_heal;
-    let midpoint = end.0.saturating_sub(total_wait.as_nanos() as u64 / 2);
+    let end = report.milestones.settled? + wait;
+    let midpoint = end.0.saturating_sub(wait.as_nanos() as u64 / 2);
     let is_late = |nanos: Option<u64>| nanos.is_some_and(|nanos| nanos > midpoint);
     let is_sending =
         is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
 
     // Allow a hundredth of the wait for the replies to the last broadcast and to the reads.
-    let planned_end = report.milestones.zero? + report.spec.time_limit() + wait.after_heal;
-    let is_overdue = report.milestones.end_of_recovery().since(planned_end) > total_wait / 100;
+    let planned_end = report.milestones.zero? + report.spec.time_limit() + wait;
+    let is_overdue = report.milestones.end_of_recovery().since(planned_end) > wait / 100;
 
     (acknowledged > 0).then(|| ProgramRun {
         acknowledged,
-        required,
         reached_all,
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
         median_time: report.time_to_all(None, "p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
-        met_faults,
-        has_stopped_nodes: !stopped.is_empty(),
-        wait: total_wait,
+        wait,
         is_overdue,
         work: report.run.events.total,
     })
 }
 
-/// A watcher that interrupts a run once the flag is set.
-struct StopFlag<'a>(&'a AtomicBool);
+/// A watcher that shows the progress of a run, and interrupts the run once `stop` is set.
+struct RunWatcher<'a> {
+    /// The parameter and its value, such as `p=0.5`.
+    assignment: &'a str,
+    progress: &'a ExperimentProgress,
+    stop: &'a AtomicBool,
+}
 
-impl Watcher for StopFlag<'_> {
+impl Watcher for RunWatcher<'_> {
+    fn progress(&mut self, run: &Progress) {
+        self.progress.show_run(self.assignment, run);
+    }
+
     fn stop(&mut self) -> Option<i32> {
-        self.0.load(Ordering::Relaxed).then_some(libc::SIGINT)
+        self.stop.load(Ordering::Relaxed).then_some(libc::SIGINT)
     }
 }
 

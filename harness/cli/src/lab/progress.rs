@@ -1,14 +1,21 @@
 //! The progress of an experiment: a status line on a terminal, or occasional lines in a log.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use swelkie_engine::Progress;
 
+use crate::progress::SlownessNotes;
 use crate::terminal;
 
 /// The number of seconds without output after which the status is printed, if stderr is not a
 /// terminal.
 const LOG_INTERVAL: u64 = 20;
+
+/// The time between two updates of the status line on a terminal, even if no trial has finished.
+const TICK: Duration = Duration::from_millis(500);
 
 /// The progress display of an experiment.
 pub(crate) struct ExperimentProgress {
@@ -19,6 +26,7 @@ pub(crate) struct ExperimentProgress {
     tasks: usize,
     /// The elapsed seconds at the last line of output.
     last_line: AtomicU64,
+    notes: Mutex<SlownessNotes>,
 }
 
 impl ExperimentProgress {
@@ -39,6 +47,7 @@ impl ExperimentProgress {
             quiet,
             tasks,
             last_line: AtomicU64::new(0),
+            notes: Mutex::default(),
         }
     }
 
@@ -46,12 +55,22 @@ impl ExperimentProgress {
     pub(crate) fn start_task(&self, index: usize) {
         self.bar.set_position(0);
         self.bar.set_message(self.describe_task(index));
+        if !self.bar.is_hidden() {
+            self.bar.enable_steady_tick(TICK);
+        }
     }
 
     /// Shows how far the task at `index` has come.
     pub(crate) fn show_status(&self, index: usize, status: &str) {
         let task = self.describe_task(index);
         self.bar.set_message(format!("{task}, {status}"));
+    }
+
+    /// Explains why the `run` of a program with this `setting` is slow, if it is.
+    pub(crate) fn show_run(&self, setting: &str, run: &Progress) {
+        let mut notes = self.notes.lock().expect("printing a note does not panic");
+        notes.update(run, Some(setting), |note| self.print(note));
+        self.log_status();
     }
 
     /// Prints a line that stays above the status line.
@@ -73,6 +92,11 @@ impl ExperimentProgress {
     /// Adds completed trials to the current task.
     pub(crate) fn add_trials(&self, trials: u64) {
         self.bar.inc(trials);
+        self.log_status();
+    }
+
+    /// Prints the status as a line, if stderr is not a terminal and has been silent for a while.
+    fn log_status(&self) {
         let seconds = self.bar.elapsed().as_secs();
         let due = self.last_line.load(Ordering::Relaxed) + LOG_INTERVAL;
         // Of the threads that find a line due, only the first prints it.

@@ -2,15 +2,13 @@
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use itertools::Itertools as _;
 use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
-use swelkie::{ExitStatus, Harness, InputFile, NodePath, Registry, RunSpec, Seed, Shape};
+use swelkie::{ExitStatus, Harness, NodePath, Registry, RunSpec, Seed, Shape};
 use swelkie_lab::PROGRAM_HELP;
-use swelkie_lab::cell::{CellTopology, ScheduleFile};
+use swelkie_lab::cell::CellTopology;
 use swelkie_lab::curve::{Curve, Question, SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_lab::threshold::{Candidates, CandidatesError, placeholder};
@@ -19,19 +17,19 @@ use swelkie_spec::Key;
 use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, curves, execute};
 use crate::error::{bail_usage, usage_error};
-use crate::terminal;
 
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie lab threshold --bin ./my-node --vary p=0..1 --node-count 25 --topology grid -- {p}
   swelkie lab threshold --bin ./my-node --vary k=1..24 --env FANOUT={k}
-  swelkie lab threshold --bin ./my-node --vary k=1..24 --faults leader-down.toml -- {k}
   swelkie lab threshold --builtin sample --vary probability --node-count 25 --topology grid
   swelkie lab threshold --builtin sample --vary fanout --node-count 10,100 --loss 5% --target 99%
 
 A search stops after a fixed amount of work. If it leaves some settings undecided, or answers with a
-range such as 16–17, pass --trials to let it work longer.";
+range such as 16–17, pass --trials to let it work longer.
+
+To measure a few settings, or to inject faults, use `swelkie compare --contender` instead.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
@@ -59,7 +57,7 @@ pub(crate) struct ThresholdArguments {
     #[arg(long, value_name = "P", value_delimiter = ',')]
     target: Vec<String>,
     /// Use a cluster of this many nodes. Separate several sizes with commas [default:
-    /// 5,10,25,100,1000; with --bin: 25]
+    /// 5,10,25,100,1000; with --bin: 10]
     #[arg(long, alias = "n", value_name = "N", value_delimiter = ',')]
     node_count: Vec<String>,
     /// Test each setting with up to this many broadcasts, however long that takes. A program gets 100
@@ -93,9 +91,6 @@ pub(crate) struct ThresholdArguments {
     /// longer if messages need more time to cross the cluster [default: 10s]
     #[arg(long, value_name = "SECONDS", conflicts_with = "builtin")]
     recovery: Option<OsString>,
-    /// Inject the faults of this schedule. Values need not reach a node that a fault stops for good
-    #[arg(long, value_name = "FILE")]
-    faults: Option<PathBuf>,
     /// Store results in this directory. With --builtin, the same command reuses finished searches
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
@@ -203,33 +198,20 @@ impl ThresholdArguments {
             SAMPLING_PARAMETER,
             &placeholder(SAMPLING_PARAMETER),
         );
-        let mut block = SearchBlock {
+        let block = SearchBlock {
             parameter: SAMPLING_PARAMETER.to_owned(),
             resolution: None,
             candidates: None,
             ..self.search_block(strategy)
         };
-        // Build the baseline, the built-in sampling strategy that the program is compared with. Add
-        // the faults only afterward. The lab would reject a schedule that only a program can run.
-        block.conditions.faults = None;
-        let mut baseline = self.experiment(SAMPLING, block, &harness.registry)?;
-
-        let schedule = self.read_schedule()?;
-        let mut warnings = Vec::new();
-        if let Some(schedule) = &schedule {
-            for search in &mut baseline.searches {
-                search.cell.set_faults(schedule.clone());
-                warnings.extend(program.check_schedule(&search.cell)?);
-            }
-        }
-        terminal::warn_all(&warnings.into_iter().unique().collect::<Vec<String>>());
+        // The baseline is the built-in sampling strategy that the program is compared with.
+        let baseline = self.experiment(SAMPLING, block, &harness.registry)?;
 
         // Put a digest of all inputs in the directory's name, so that different searches do not
         // overwrite each other's results. `baseline.name` already has a digest of the cluster's
         // conditions.
-        let faults = schedule.as_ref().map(|file| file.spec.text());
         let inputs = format!(
-            "{} {program} {candidates} {} {wait:?} {faults:?}",
+            "{} {program} {candidates} {} {wait:?}",
             baseline.name, self.rate
         );
         let digest = baseline.seed.child(&inputs).0 as u32;
@@ -253,31 +235,6 @@ impl ThresholdArguments {
             &directory,
             flags,
         )
-    }
-
-    /// Reads the schedule of `--faults` for a program, if there is one.
-    fn read_schedule(&self) -> Result<Option<ScheduleFile>> {
-        let Some(path) = &self.faults else {
-            return Ok(None);
-        };
-        let spec = RunSpec {
-            faults: Some(InputFile::new(path).into()),
-            ..RunSpec::default()
-        };
-        let schedule = spec.read_schedule()?.into_owned();
-
-        let document = schedule.document();
-        if !document.operation.is_empty() || document.operations_until.is_some() {
-            bail_usage!(
-                "--faults {}: the schedule controls the operations, but the search makes its own broadcasts\n\
-                 help: remove `[[operation]]` and `operations-until` from the schedule",
-                path.display()
-            );
-        }
-        Ok(Some(ScheduleFile {
-            name: path.to_string_lossy().into_owned(),
-            spec: Arc::new(schedule),
-        }))
     }
 
     /// Returns an experiment that consists of the search for a strategy.
@@ -328,15 +285,13 @@ impl ThresholdArguments {
         // A program gets more modest defaults, because it is too slow to simulate on large
         // clusters, or often enough to measure rare failures.
         let (nodes, targets): (&[&str], &[&str]) = match self.bin {
-            Some(_) => (&["25"], &["0.99"]),
+            Some(_) => (&["10"], &["0.99"]),
             None => (&["5", "10", "25", "100", "1000"], &["0.99", "0.999"]),
         };
         let or_default = |given: &[String], default: &[&str]| {
             Values::new(given).or_else(|| Values::new(default.iter().copied()))
         };
 
-        // `InputFile` resolves `-` to standard input.
-        let faults = self.faults.as_ref().map(InputFile::new);
         SearchBlock {
             parameter: self.vary.name.clone(),
             conditions: Block {
@@ -345,7 +300,6 @@ impl ThresholdArguments {
                 topology: Values::new(&self.topology),
                 latency: Values::new(&self.latency),
                 loss: Values::new(&self.loss),
-                faults: faults.map(|file| Values::single(file.path().to_string_lossy())),
                 ..Block::default()
             },
             target: or_default(&self.target, targets).expect("there are default targets"),

@@ -55,7 +55,8 @@ impl RunProgress {
 
 impl Watcher for RunProgress {
     fn progress(&mut self, progress: &Progress) {
-        self.notes.update(progress, None, &self.line);
+        self.notes
+            .update(progress, None, |note| self.line.info(note));
         self.line
             .set_status(|| status_line(progress, self.nodes, self.limit));
     }
@@ -72,19 +73,19 @@ impl Watcher for RunProgress {
 /// The notes that say why a simulation may be slow. Each progress display prints each of them at
 /// most once.
 #[derive(Default)]
-struct SlownessNotes {
+pub(crate) struct SlownessNotes {
     has_shown_busy_wait: bool,
     has_shown_traffic: bool,
 }
 
 impl SlownessNotes {
     /// Prints the notes that are due. `test` is the name of the run's test, if there are several.
-    fn update(&mut self, progress: &Progress, test: Option<&str>, line: &ProgressLine) {
+    pub(crate) fn update(&mut self, progress: &Progress, test: Option<&str>, print: impl Fn(&str)) {
         if let Some(name) = &progress.busy_waiter
             && !self.has_shown_busy_wait
         {
             self.has_shown_busy_wait = true;
-            line.info(&format!(
+            print(&format!(
                 "note: {name} is busy-waiting, which slows down the simulation\n\
                  help: block instead of polling in a loop, as with `recv_timeout` instead of `try_recv`"
             ));
@@ -93,7 +94,7 @@ impl SlownessNotes {
             && !self.has_shown_traffic
         {
             self.has_shown_traffic = true;
-            line.info(&traffic_note(traffic, test));
+            print(&traffic_note(traffic, test));
         }
     }
 }

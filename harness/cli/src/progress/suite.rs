@@ -161,7 +161,8 @@ impl Watcher for SuiteProgress {
         for run in state.active {
             if let Some(progress) = &run.progress {
                 let name = (self.tests.len() > 1).then_some(self.tests[run.test].name.as_str());
-                self.notes.update(progress, name, &self.line);
+                self.notes
+                    .update(progress, name, |note| self.line.info(note));
             }
         }
 

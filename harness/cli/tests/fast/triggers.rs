@@ -633,8 +633,9 @@ fn lab_rejects_reactive_faults() {
     let temp = tempfile::tempdir().unwrap();
     let schedule = "[[fault]]\nkind = 'kill'\ntargets = 'busiest'";
     std::fs::write(temp.path().join("faults.toml"), schedule).unwrap();
-    let flags = "lab threshold --builtin sample --vary fanout --n 5 --faults faults.toml";
-    let run = swelkie(temp.path(), &split_words(flags));
+    let experiment = "[defaults]\nstrategy = 'flood'\nfaults = 'faults.toml'";
+    std::fs::write(temp.path().join("lab.toml"), experiment).unwrap();
+    let run = swelkie(temp.path(), &["lab", "lab.toml"]);
     assert_eq!(run.status.code(), Some(254));
     insta::assert_snapshot!(text(&run.stderr));
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A correct broadcast node that accepts only every fourth value from its clients.
 
-It refuses the other values. With the argument `silent`, it ignores them.
+It refuses the other values.
 """
 import json
 import sys
@@ -29,8 +29,6 @@ for line in sys.stdin:
             for peer in peers:
                 gossip = {"type": "gossip", "message": body["message"]}
                 print(json.dumps({"src": node, "dest": peer, "body": gossip}))
-        elif "silent" in sys.argv:
-            continue
         else:
             reply = {"type": "error", "code": 11}
 

@@ -117,7 +117,7 @@ fn rejects_invalid_arguments_before_running() {
         sample("fanout", &["--resolution", "0.1"]),
         sample("share", &["--resolution", "2"]),
         sample("fanout", &["--topology", "blob"]),
-        sample("fanout", &["--faults", "none.toml"]),
+        sample("fanout", &["--faults", "down.toml"]),
         threshold(
             directory.path(),
             &["--builtin", "sample:fanout=3", "--vary", "fanout"],
@@ -150,7 +150,7 @@ fn program_has_a_threshold() {
 
     // Both links must be used, and 0.5² < 0.4 < 0.75².
     let expected = "On a line of 3 nodes, p=0.75 is enough for 40%";
-    assert!(search.stdout.starts_with(expected), "{search}");
+    assert!(answers(&search.stdout).starts_with(expected), "{search}");
     for setting in ["p=1.00", "flood"] {
         let cells = row(&search.stdout, setting);
         assert_eq!(cells[1..3], ["100%", "2"], "{search}");
@@ -164,11 +164,10 @@ fn program_has_a_threshold() {
     assert!((48.0..65.0).contains(&reached), "{search}");
     assert!(search.stdout.contains("Neither your node nor"), "{search}");
 
-    // The answer stays on the screen, and the other settings are in the report.
-    assert!(search.stdout.lines().count() <= 22, "{search}");
+    assert_eq!(row(&search.stdout, "p=0.00")[1], "0%", "{search}");
     let results = result_directories(project.root()).remove(0);
     let page = std::fs::read_to_string(results.join("report.html")).unwrap();
-    assert!(page.contains("p=0.00") && !search.stdout.contains("p=0.00"));
+    assert!(page.contains("p=0.00"));
 }
 
 #[test]
@@ -188,6 +187,18 @@ fn baseline_on_a_complete_graph_does_not_send_back() {
     let cost = sampling.expect(&csv).rsplit(',').nth(4).unwrap();
     assert!(cost.parse::<f64>().unwrap() <= 1.0, "{csv}");
     assert!(search.stderr.contains("2 nodes, target 80%:"), "{search}");
+
+    // Each search has its own notes, and the answers of both come last.
+    assert_eq!(
+        search.stdout.matches("Each run broadcasts").count(),
+        2,
+        "{search}"
+    );
+    assert_eq!(
+        answers(&search.stdout).matches("enough for").count(),
+        2,
+        "{search}"
+    );
 }
 
 /// Returns `text` without its line breaks and indentation.
@@ -195,281 +206,91 @@ fn unwrapped(text: &str) -> String {
     text.split_whitespace().collect::<Vec<&str>>().join(" ")
 }
 
-/// Returns a project whose `./node` floods its neighbors, whatever its argument is.
-fn flooding_project() -> Project {
-    let project = Project::new();
-    project.write_node("node", "flood");
-    project
+/// Returns the last paragraph of a search's output, on one line.
+fn answers(out: &str) -> String {
+    unwrapped(out.rsplit("\n\n").next().unwrap())
 }
-
-/// One run for each of two settings.
-const SHORT_SEARCH: &str =
-    "lab threshold --bin ./node --vary k=1..2 --node-count 3 --target 80% --trials 100";
 
 #[test]
 #[ignore = "slow"]
-fn values_need_not_reach_a_node_that_is_stopped_for_good() {
-    let project = flooding_project();
-    for (keys, reached, has_baselines) in [
-        ("kind = 'kill'\ntargets = 'n0'", "100%", true),
-        ("kind = 'pause'\ntargets = 'one'", "100%", true),
-        // The origins of the later values depend on a target that only the run reveals.
-        (
-            "kind = 'kill'\ntargets = 'busiest'\nat = '505ms'",
-            "100%",
-            false,
-        ),
-        // The node restarts without the values, and so it counts as not reached.
-        (
-            "kind = 'kill'\ntargets = 'n0'\nat = '2s'\nfor = '1s'",
-            "0%",
-            false,
-        ),
-    ] {
-        project.write("down.toml", &format!("[[fault]]\n{keys}"));
-        // The baselines are quickest to measure if only one node remains.
-        let node_count = if has_baselines { 2 } else { 3 };
+fn every_value_is_sent_to_a_node_that_is_slow_to_answer() {
+    let project = Project::new();
+    project.write("confirming.py", include_str!("../nodes/confirming.py"));
+    // With the longer latency, no broadcast is answered before the last one is due. The runs then
+    // wait for those answers, so the values have had more time than planned.
+    for (latency, has_deadline) in [("1ms", true), ("600ms", false)] {
         let search = project.run(&format!(
-            "lab threshold --bin ./node --vary k=1..2 --node-count {node_count} --target 80% \
-             --trials 100 --faults down.toml -- {{k}}"
-        ));
-        assert_eq!(search.status, 0, "{keys}\n{search}");
-        assert_eq!(row(&search.stdout, "k=2")[1], reached, "{keys}\n{search}");
-
-        if has_baselines {
-            assert_eq!(row(&search.stdout, "flood")[1], "100%", "{keys}\n{search}");
-        } else {
-            assert!(search.stdout.contains("are left out"), "{keys}\n{search}");
-        }
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn values_that_were_given_to_a_node_that_was_down_are_not_lost() {
-    let project = Project::new();
-    project.write_node("node", "flood-retry");
-    // The pause lasts longer than a client waits.
-    for keys in ["kind = 'kill'\nfor = '500ms'", "kind = 'pause'\nfor = '7s'"] {
-        project.write("down.toml", &format!("[[fault]]\ntargets = 'n0'\n{keys}"));
-        let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
-
-        assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-        assert!(search.stdout.contains("did not accept"), "{search}");
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn fault_after_the_values_have_spread_is_not_claimed() {
-    // With k=1, some values die out before any fault.
-    let project = Project::new();
-    project.write_node("node", "sample:fanout=$1");
-    let pause =
-        |at| format!("[[fault]]\nkind = 'pause'\ntargets = 'n1'\nat = '{at}'\nfor = '1s'\n");
-    for (schedule, expected) in [
-        (pause("3s"), "had no effect"),
-        (
-            pause("3s") + "[network]\nlatency = '10ms'",
-            "only some of the faults",
-        ),
-        (pause("3s") + &pause("500ms"), "only some of the faults"),
-        (pause("500ms"), "with the faults"),
-    ] {
-        project.write("late.toml", &schedule);
-        let search = project.run(&format!("{SHORT_SEARCH} --faults late.toml -- {{k}}"));
-        let text = search
-            .stdout
-            .split_whitespace()
-            .collect::<Vec<_>>()
-            .join(" ");
-        assert!(text.contains(expected), "{schedule}\n{search}");
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn late_fault_that_changes_the_answer_is_claimed() {
-    let project = Project::new();
-    project.write("lazy.py", include_str!("../nodes/lazy.py"));
-    project.write_node("skips", "broken-skips-n1");
-    for (program, fault, reached) in [
-        // The partition drops only requests, which contain no value.
-        ("python3 --n 2 -- lazy.py 2", "partition", "0%"),
-        // With k=1, the node loses half of the values before the partition, and then stays silent.
-        ("python3 --n 2 -- lazy.py {k}", "partition", "0%"),
-        // The kill removes the only node that lacks values.
-        ("./skips --n 3 --", "kill", "100%"),
-    ] {
-        project.write(
-            "late.toml",
-            &format!("fault = [{{ kind = '{fault}', targets = 'n1', at = '1500ms' }}]"),
-        );
-        let search = project.run(&format!(
-            "lab threshold --vary k=1..2 --target 80% --trials 400 --faults late.toml \
-             --bin {program} {{k}}"
-        ));
-        assert_eq!(row(&search.stdout, "k=2")[1], reached, "{search}");
-        assert!(search.stdout.contains("with the faults"), "{search}");
-        assert!(!search.stdout.contains("no effect"), "{search}");
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn late_fault_that_loses_values_is_claimed() {
-    // The partition starts after the last delivery, because it drops all later messages.
-    let project = Project::new();
-    project.write_node("node", "flood");
-    project.write(
-        "late.toml",
-        "fault = [{ kind = 'partition', targets = 'n1', at = '1100ms' }]",
-    );
-    let search = project.run(
-        "lab threshold --bin ./node --vary k=1..2 --node-count 2 --target 80% --trials 100 \
-         --latency 300ms --faults late.toml -- {k}",
-    );
-    assert_ne!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-    assert!(!search.stdout.contains("no effect"), "{search}");
-}
-
-#[test]
-#[ignore = "slow"]
-fn answer_names_no_deadline_if_the_runs_waited_for_delayed_messages() {
-    let project = Project::new();
-    project.write_node("node", "flood");
-    for (delay, has_deadline) in [("10ms", true), ("20s", false)] {
-        project.write(
-            "slow.toml",
-            &format!("fault = [{{ kind = 'slow', delay = '{delay}' }}]"),
-        );
-        let search = project.run(&format!("{SHORT_SEARCH} --faults slow.toml -- {{k}}"));
-        assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-        assert_eq!(search.stdout.contains("within"), has_deadline, "{search}");
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn short_pause_does_not_excuse_ignored_values() {
-    let project = Project::new();
-    project.write("picky.py", include_str!("../nodes/picky.py"));
-    project.write(
-        "fault.toml",
-        "[[fault]]\nkind = 'pause'\ntargets = 'all'\nat = '10ms'\nfor = '1s'",
-    );
-    let search = project.run(
-        "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 \
-         --faults fault.toml -- picky.py {k} silent",
-    );
-
-    let reached = row(&search.stdout, "k=2")[1].trim_end_matches('%');
-    assert!(reached.parse::<f64>().unwrap() < 30.0, "{search}");
-}
-
-#[test]
-#[ignore = "slow"]
-fn fault_does_not_excuse_the_refusals_of_a_running_node() {
-    let project = Project::new();
-    project.write("picky.py", include_str!("../nodes/picky.py"));
-    for keys in [
-        "kind = 'kill'\nat = '900ms'",
-        "kind = 'pause'\nat = '10ms'\nfor = '1s'",
-        "kind = 'partition'\nat = '500ms'\nfor = '100ms'",
-    ] {
-        project.write("fault.toml", &format!("[[fault]]\ntargets = 'n0'\n{keys}"));
-        let search = project.run(
             "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 \
-             --faults fault.toml -- picky.py {k}",
+             --latency {latency} -- confirming.py {{k}}"
+        ));
+        assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
+        assert_eq!(
+            answers(&search.stdout).contains("within"),
+            has_deadline,
+            "{search}"
         );
-
-        let reached = row(&search.stdout, "k=2")[1].trim_end_matches('%');
-        assert!(reached.parse::<f64>().unwrap() < 30.0, "{search}");
-        assert!(search.stdout.contains("refused them"), "{search}");
     }
 }
 
 #[test]
 #[ignore = "slow"]
-fn faults_last_through_the_wait() {
+fn slow_run_of_a_search_is_explained() {
     let project = Project::new();
-    project.write_node("node", "flood-retry");
-    project.write("cut.toml", "[[fault]]\nkind = 'partition'\ntargets = 'n0'");
-    let search = project.run(&format!("{SHORT_SEARCH} --faults cut.toml -- {{k}}"));
+    // However fast the machine is, this run is slow.
+    project.write_node("node", "full-set:interval=1ms");
+    let line = "lab threshold --bin ./node --vary k=1..2 --n 2 --recovery 10h -- {k}";
+    let mut child = program()
+        .args(split_words(line))
+        .current_dir(project.path(""))
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
 
-    // If the partition ended with the broadcasts, the retries would deliver every value.
-    let reached = row(&search.stdout, "k=2");
-    assert!(!reached.contains(&"100%"), "{search}");
-    assert!(
-        unwrapped(&search.stdout).contains("within 10 s"),
-        "{search}"
-    );
-}
-
-#[test]
-#[ignore = "slow"]
-fn random_faults_end_with_the_broadcasts() {
-    let project = Project::new();
-    project.write_node("node", "flood-retry");
-    project.write(
-        "kills.toml",
-        "[random]\nkinds = ['kill']\ninterval = '500ms'",
-    );
-    let search = project.run(&format!("{SHORT_SEARCH} --faults kills.toml -- {{k}}"));
-    assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
-}
-
-#[test]
-fn strategy_search_with_random_faults_points_to_an_experiment_file() {
-    let project = Project::new();
-    project.write("kills.toml", "[random]\nkinds = ['kill']");
-    let search = project.run("lab threshold --builtin sample --vary fanout --faults kills.toml");
-    assert_eq!(search.status, 254, "{search}");
-    assert!(search.stderr.contains("`[[threshold]]`"), "{search}");
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
+    let has_note = progress.any(|line| line.unwrap().starts_with("note: in `k=1`, the nodes"));
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    child.wait().unwrap();
+    assert!(has_note);
 }
 
 #[test]
 #[ignore = "slow"]
 fn search_ends_with_a_comparison_under_the_same_conditions() {
-    let project = flooding_project();
-    project.write("down.toml", "[[fault]]\nkind = 'kill'\ntargets = 'n0'");
-    let search = project.run(&format!(
-        "{SHORT_SEARCH} --topology line --loss 1% --faults down.toml --rate 50 -- {{k}} 'a b'"
-    ));
+    let project = Project::new();
+    project.write_node("node", "flood");
+    let search = project.run(
+        "lab threshold --bin ./node --vary k=1..2 --node-count 3 --target 80% --trials 100 \
+         --topology line --loss 5% --rate 50 -- {k} 'a b'",
+    );
 
-    let command = search.stdout.lines().last().unwrap();
+    let mut lines = search.stdout.lines();
+    let command = lines.find(|line| line.contains("--contender")).unwrap();
     let comparison = project.run_printed(&format!("{command} --json --seed 1"));
     let json = comparison.json();
     let nodes = json["nodes"].as_array().unwrap();
     let baseline = row(&search.stdout, "sample:")[0];
     assert!(baseline.ends_with("among=neighbors"), "{search}");
-    for name in ["mine", baseline] {
+    for (name, setting) in [("mine", "k=2"), (baseline, baseline)] {
         let node = nodes.iter().find(|node| node["node"] == name).expect(name);
-        // Without the loss every value would arrive, and with n0 among "all nodes" none would.
+        // Without the loss every value would arrive.
         let reached = node["reached_all"].as_f64().unwrap();
-        assert!(0.7 < reached && reached < 1.0, "{comparison}");
+        let searched: f64 = row(&search.stdout, setting)[1]
+            .trim_end_matches('%')
+            .parse()
+            .unwrap();
+        assert!(reached < 1.0 && searched < 100.0, "{search}\n{comparison}");
+        assert!(
+            (100.0 * reached - searched).abs() < 15.0,
+            "{search}\n{comparison}"
+        );
         assert!(node["median"].is_f64(), "{comparison}");
-    }
-}
-
-#[test]
-fn schedule_of_a_program_is_checked_before_running() {
-    let project = flooding_project();
-    for (schedule, error) in [
-        ("[[fault]]\nkind = 'kill'\ntargets = 'n7'", "down.toml:3"),
-        ("operations-until = '1s'", "makes its own broadcasts"),
-        ("[random]\nkinds = ['kill']", "`--rate 3`"),
-    ] {
-        project.write("down.toml", schedule);
-        let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
-        assert_eq!(search.status, 254, "{search}");
-        assert!(search.stderr.contains(error), "{search}");
     }
 }
 
 /// Returns the words of the table's row for `setting`.
 fn row<'a>(out: &'a str, setting: &str) -> Vec<&'a str> {
-    let line = out.lines().rfind(|line| line.starts_with(setting));
+    let line = out.lines().find(|line| line.starts_with(setting));
     line.expect(out).split_whitespace().collect()
 }
 
@@ -522,7 +343,10 @@ fn interrupted_search_keeps_the_rows_that_it_has_announced() {
     let output = child.wait_with_output().unwrap();
     let out = text(&output.stdout);
     assert_eq!(output.status.code(), Some(130), "{out}");
-    assert!(out.starts_with("The search did not finish."), "{out}");
+    assert!(
+        answers(&out).starts_with("The search did not finish."),
+        "{out}"
+    );
     assert_eq!(row(&out, "p=0.00")[1], "0%");
     assert!(results.join("report.html").exists());
 }

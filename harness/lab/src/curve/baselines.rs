@@ -8,7 +8,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_protocol::Seed;
@@ -52,38 +51,6 @@ const MAX_TRIALS: u64 = 100_000;
 
 /// The number of trials from which a median time is taken.
 const TIMED_TRIALS: u64 = 1000;
-
-/// The reason why the baselines cannot be measured under the faults of a program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Obstacle {
-    /// The lab cannot inject one of the faults, such as one with a trigger.
-    UnsupportedFault,
-    /// The values of a program's run meet different faults, depending on when they are broadcast.
-    ChangingFaults,
-}
-
-impl Obstacle {
-    /// Returns the obstacle under the conditions of `cell`, if there is one. `load` is the period
-    /// over which clients broadcast values to the program.
-    pub(super) fn find(cell: &Cell, load: Duration) -> Option<Obstacle> {
-        let plan = match cell.draw_faults(Seed(0)) {
-            Ok(plan) => plan,
-            Err(CellError::TooFewBroadcasts { .. } | CellError::NoTimeToCatchUp(_)) => {
-                return Some(Obstacle::ChangingFaults);
-            }
-            Err(_) => return Some(Obstacle::UnsupportedFault),
-        };
-
-        // Accept only faults that last from time zero until the last value has spread, which takes
-        // at most one hop per node. A trial broadcasts a single value at time zero, so it
-        // represents the program's values only if they all meet the same faults.
-        let spreading_ends = load + cell.latency.mean * cell.nodes;
-        let is_constant = plan?.schedule.faults.iter().all(|fault| {
-            fault.at.is_zero() && fault.duration.is_none_or(|time| time > spreading_ends)
-        });
-        (!is_constant).then_some(Obstacle::ChangingFaults)
-    }
-}
 
 /// The measurements of flooding and sampling.
 #[derive(Clone, Debug)]
@@ -411,7 +378,6 @@ impl SamplingCurve {
 /// This does not use the parallel runner, which keeps only sums and so cannot give a median.
 fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures>, CellError> {
     let mut times = Vec::new();
-    let mut accepted = 0;
     let mut messages = 0;
     let mut is_cut_off = false;
     for number in 0..TIMED_TRIALS {
@@ -423,7 +389,6 @@ fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures
         let mut cluster = Cluster::new(&cell.registry, &cell.strategy, &conditions)?;
         let trial = cluster.run(seed);
         times.extend(trial.rumors[0].time_to(Milestone::P100));
-        accepted += trial.required().count() as u64;
         messages += trial.traffic.sent;
         is_cut_off |= trial.is_cut_off;
     }
@@ -432,10 +397,10 @@ fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures
     Ok(Some(Figures {
         reached_all: Proportion {
             successes: times.len() as u64,
-            trials: accepted,
+            trials: TIMED_TRIALS,
         },
-        runs: accepted,
-        cost: (!is_cut_off).then_some(messages as f64 / accepted as f64),
+        runs: TIMED_TRIALS,
+        cost: (!is_cut_off).then_some(messages as f64 / TIMED_TRIALS as f64),
         time: times.get(times.len() / 2).copied(),
         is_spreading: false,
     }))

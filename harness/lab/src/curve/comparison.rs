@@ -24,7 +24,7 @@ use swelkie_protocol::units::short_duration;
 use super::baselines::{Baselines, Choice, TunedSampling};
 use super::rows::{Row, Side, best, borders, cheapest, tail};
 use super::summary::format_share;
-use super::{Curve, SAMPLING};
+use super::{Curve, SAMPLING, VALUES_PER_RUN};
 use crate::estimate::Estimate;
 use crate::interval::{Confidence, Moments};
 
@@ -188,7 +188,7 @@ impl Curve {
         {
             messages.record(count.cast_signed());
         }
-        let cost = Estimate::mean(messages, 1.0 / row.figures.values_per_run(), CONFIDENCE);
+        let cost = Estimate::mean(messages, 1.0 / VALUES_PER_RUN as f64, CONFIDENCE);
 
         // This is the interval with which the row was tested against the target.
         let confidence = Confidence(2.0 * tail(row.share()));

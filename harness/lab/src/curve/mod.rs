@@ -34,11 +34,12 @@ use swelkie_protocol::Seed;
 use crate::cell::{Cell, CellError};
 use crate::runner::Control;
 use crate::threshold::{Candidates, Search};
-use baselines::{Baselines, Obstacle};
+use baselines::Baselines;
+use steps::Step;
 
 pub use baselines::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 pub(crate) use comparison::{CostCurves, Performance};
-pub use program::{MetFaults, Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
 pub use summary::{Rematch, write_csv};
 
 /// The question that a curve answers: which settings of a parameter are enough?
@@ -66,8 +67,6 @@ pub struct Curve {
     /// The runs of each setting that has any, by the index of its candidate.
     runs: BTreeMap<usize, Vec<ProgramRun>>,
     baselines: Option<Baselines>,
-    /// The reason why the baselines cannot be measured, if there is one.
-    obstacle: Option<Obstacle>,
     is_finished: bool,
 }
 
@@ -86,9 +85,7 @@ impl Curve {
     /// Creates a curve without measurements.
     #[must_use]
     pub fn new(question: Question) -> Curve {
-        let load = Duration::from_secs_f64(VALUES_PER_RUN as f64 / question.rate);
         Curve {
-            obstacle: Obstacle::find(&question.sampling.cell, load),
             question,
             runs: BTreeMap::new(),
             baselines: None,
@@ -134,8 +131,7 @@ impl Curve {
         // Measure the baselines right after the first sweep over the range. Measuring them earlier
         // would delay the first rows, and measuring them last would leave an interrupted search
         // without them.
-        let lacks_baselines = self.baselines.is_none() && self.obstacle.is_none();
-        if lacks_baselines && self.runs.len() >= steps::sweep(self).len() {
+        if self.baselines.is_none() && self.runs.len() >= steps::sweep(self).len() {
             self.baselines = Baselines::new(self.cell(), seed, control)?;
             self.outline_sampling(control)?;
             return Ok(None);
@@ -146,7 +142,17 @@ impl Curve {
             self.is_finished = !control.stop.load(Ordering::Relaxed);
             return Ok(None);
         };
+        self.run_step(step, program, seed, control)
+    }
 
+    /// Executes the runs of `step`. Returns the same as [`Curve::advance`].
+    fn run_step(
+        &mut self,
+        step: Step,
+        program: &dyn Program,
+        seed: Seed,
+        control: Control,
+    ) -> Result<Option<String>, CurveError> {
         let value = self.question.candidates.format(step.candidate);
         let cell = &self.question.sampling.cell;
         let first = self.runs.get(&step.candidate).map_or(0, Vec::len) as u64;

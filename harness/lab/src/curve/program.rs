@@ -25,7 +25,7 @@ pub type ProgramError = Box<dyn Error + Send + Sync>;
 pub trait Program: Sync {
     /// Broadcasts [`VALUES_PER_RUN`] values at random nodes, with the parameter set to `value`.
     ///
-    /// The nodes, topology, latency, loss and faults are those of `cell`. Returns `None` if `stop` was set.
+    /// The nodes, topology, latency and loss are those of `cell`. Returns `None` if `stop` was set.
     ///
     /// # Errors
     /// Returns an error if the program cannot be run, or misbehaves in any way but losing values.
@@ -43,9 +43,8 @@ pub trait Program: Sync {
 pub struct ProgramRun {
     /// The number of values that a node acknowledged.
     pub acknowledged: u64,
-    /// The number of values that had to reach all nodes. At least 1, and at least `acknowledged`.
-    pub required: u64,
-    /// The number of values that were acknowledged and reached all nodes.
+    /// The number of values that were acknowledged and reached all nodes. All other values count as
+    /// lost, because a node could otherwise meet any target by refusing values.
     pub reached_all: u64,
     /// The number of messages between nodes. `None` if the nodes were still sending late in the
     /// [`wait`](Self::wait), so that the total is unknown.
@@ -58,32 +57,13 @@ pub struct ProgramRun {
     pub is_spreading: bool,
     /// `true` if a node sent a message to another node that is not its neighbor.
     pub left_topology: bool,
-    /// The faults that may have changed the outcome.
-    pub met_faults: MetFaults,
-    /// `true` if faults stopped a node for good. Values need not reach such a node.
-    pub has_stopped_nodes: bool,
     /// The planned time from the end of the broadcasts to the final reads.
     pub wait: Duration,
     /// `true` if the final reads ended clearly later than planned, for example because the run
-    /// waited for messages that a fault had delayed.
+    /// waited for a node to answer the last broadcast.
     pub is_overdue: bool,
     /// The cost of the run in events and system calls.
     pub work: u64,
-}
-
-/// How many of the [groups of faults](crate::effect::fault_groups) a run has *met*.
-///
-/// A run meets a fault that affects a node or a message while values are spreading. A later fault
-/// counts if it ends the process of a node, or if the run has lost a value. The conditions
-/// that a schedule sets for the network are one more group, which every run meets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MetFaults {
-    /// The run has met no fault, or there are none.
-    None,
-    /// The run has met some groups, and missed others.
-    Some,
-    /// The run has met a fault of each group.
-    All,
 }
 
 /// Executes the runs with the given numbers in parallel. Returns their outcomes in that order, at

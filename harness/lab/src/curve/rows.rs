@@ -42,7 +42,7 @@ pub(super) enum Side {
 /// The measurements of a setting or a baseline.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Figures {
-    /// The values that reached all nodes, out of those that had to. The total is at least 1.
+    /// The values that reached all nodes, out of those that were broadcast. The total is at least 1.
     pub reached_all: Proportion,
     pub runs: u64,
     /// The messages per value, or `None` if the nodes may not have stopped sending.
@@ -66,11 +66,6 @@ impl Figures {
         }
     }
 
-    /// Returns the average number of values that had to reach all nodes in a run.
-    pub(super) fn values_per_run(&self) -> f64 {
-        self.reached_all.trials as f64 / self.runs as f64
-    }
-
     /// Returns the fraction of the values that reached all nodes.
     pub(super) fn share(&self) -> f64 {
         self.reached_all.successes as f64 / self.reached_all.trials as f64
@@ -80,7 +75,7 @@ impl Figures {
 fn reached_all(runs: &[ProgramRun]) -> Proportion {
     Proportion {
         successes: runs.iter().map(|run| run.reached_all).sum(),
-        trials: runs.iter().map(|run| run.required).sum(),
+        trials: runs.len() as u64 * VALUES_PER_RUN,
     }
 }
 
@@ -187,7 +182,7 @@ impl Curve {
         };
 
         // Runs are independent, so at worst each is worth one trial.
-        let worst = figures.values_per_run();
+        let worst = VALUES_PER_RUN as f64;
         let own = chi_squared(runs).map_or(1.0, |(sum, df)| sum / df);
         let design_effect = match pooled {
             Some(pooled) => own.max(pooled).min(worst),
@@ -253,9 +248,9 @@ fn chi_squared(runs: &[ProgramRun]) -> Option<(f64, f64)> {
         return None;
     }
 
+    let expected = VALUES_PER_RUN as f64 * mean;
     let mut sum = 0.0;
     for run in runs {
-        let expected = run.required as f64 * mean;
         let deviation = run.reached_all as f64 - expected;
         sum += deviation * deviation / (expected * (1.0 - mean));
     }

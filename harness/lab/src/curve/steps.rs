@@ -14,7 +14,7 @@
 use itertools::Itertools as _;
 
 use super::rows::{Row, Side, around, best, cheapest, confirmed_neighbors, tail};
-use super::{Curve, ProgramRun};
+use super::{Curve, ProgramRun, VALUES_PER_RUN};
 use crate::interval::divergence;
 
 /// The number of parts into which the sweep, a first coarse pass, divides the range.
@@ -137,7 +137,7 @@ impl Planner<'_> {
         // bisection may be due to chance. If runs tend to lose all their values together and the
         // default budget applies, only halve the range: the first runs of a setting then say almost
         // nothing, and the budget allows for few verdicts.
-        let do_whole_runs_fail = best.design_effect > best.figures.values_per_run() / 2.0;
+        let do_whole_runs_fail = best.design_effect > VALUES_PER_RUN as f64 / 2.0;
         let parts = if do_whole_runs_fail && self.curve.question.trials.is_none() {
             2
         } else {
@@ -200,7 +200,7 @@ impl Planner<'_> {
         // Estimate the trials needed for a verdict with the Chernoff bound, which is exact for a
         // setting that has lost no value.
         let trials = -libm::log(tail(row.share())) / divergence(row.share(), self.curve.target());
-        let needed = (trials * row.design_effect / row.figures.values_per_run())
+        let needed = (trials * row.design_effect / VALUES_PER_RUN as f64)
             .max(self.curve.min_runs(row.leaning) as f64)
             .max(so_far + 1.0);
         let foreseen = if row.is_flawless() {

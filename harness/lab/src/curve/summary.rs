@@ -12,12 +12,10 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, grouped, list, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
-use super::baselines::Obstacle;
 use super::comparison::{compared, format_messages};
-use super::rows::{Figures, Row, Side, around, borders, cheapest, tail};
+use super::rows::{Figures, Row, Side, borders, cheapest, tail};
 use super::steps::Step;
-use super::{Curve, MetFaults, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
-use crate::effect::Activity;
+use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::experiment::conclusion::{describe_conditions, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
 use crate::threshold::FLOODING;
@@ -32,8 +30,7 @@ pub struct Rematch {
 }
 
 impl Curve {
-    /// Returns the paragraphs that summarize the measurements: the [answer](Curve::answer),
-    /// the comparison with sampling, and what limits the answer.
+    /// Returns the [answer](Curve::answer), preceded by a warning if the search did not finish.
     #[must_use]
     pub fn conclusion(&self) -> Vec<String> {
         let mut paragraphs = Vec::new();
@@ -41,9 +38,16 @@ impl Curve {
             paragraphs.push("The search did not finish. These are its results so far.".to_owned());
         }
         paragraphs.push(self.answer());
-        paragraphs.extend(self.comparison());
-        paragraphs.extend(self.caveats());
         paragraphs
+    }
+
+    /// Returns the comparison with sampling, and the paragraphs that say what limits the answer.
+    #[must_use]
+    pub fn remarks(&self) -> Vec<String> {
+        self.comparison()
+            .into_iter()
+            .chain(self.caveats())
+            .collect()
     }
 
     /// Returns the paragraphs that say what limits the answer, such as the undecided settings.
@@ -143,13 +147,9 @@ impl Curve {
         Some(text)
     }
 
-    /// Returns the program's best setting and its baseline. Returns `None` if there are no runs, or
-    /// if the schedule has a fault that the lab cannot inject into the baselines.
+    /// Returns the program's best setting and its baseline. Returns `None` if there are no runs.
     #[must_use]
     pub fn rematch(&self) -> Option<Rematch> {
-        if self.obstacle == Some(Obstacle::UnsupportedFault) {
-            return None;
-        }
         let rows = self.rows();
         let row = compared(&rows)?;
         let sampling = self.baselines.as_ref().and_then(|all| all.tuned.as_ref());
@@ -221,8 +221,7 @@ impl Curve {
         )
     }
 
-    /// Returns the heading above this search's progress lines, which distinguishes it from other
-    /// searches.
+    /// Returns the heading that distinguishes this search from other searches.
     #[must_use]
     pub fn heading(&self) -> String {
         let nodes = counted(self.question.sampling.cell.nodes.into(), "node", "nodes");
@@ -231,31 +230,7 @@ impl Curve {
 
     /// Describes the conditions, as in `On a grid of 25 nodes`.
     pub(crate) fn setting(&self) -> String {
-        let cell = self.question.sampling.candidate_cell(0);
-        let activity = self.activity(cheapest(&self.rows()));
-        describe_conditions(&cell, &cell.ineffective_conditions(activity))
-    }
-
-    /// Sums up the faults that the runs of one `row` have met, or those of all rows for `None`.
-    ///
-    /// If the answer recommends a setting, only the runs of that setting show whether it copes with
-    /// the faults. Otherwise, the answer is about all settings.
-    fn activity(&self, row: Option<&Row>) -> Activity {
-        let mut activity = Activity {
-            timers: true,
-            ..Activity::default()
-        };
-        let runs = match row {
-            Some(row) => self.runs[&row.candidate].iter().collect_vec(),
-            None => self.all_runs().collect_vec(),
-        };
-        for run in runs {
-            activity.faults |= run.met_faults != MetFaults::None;
-            activity
-                .every_fault
-                .record(run.met_faults == MetFaults::All);
-        }
-        activity
+        describe_conditions(self.cell(), &[])
     }
 
     fn all_runs(&self) -> impl Iterator<Item = &ProgramRun> {
@@ -365,27 +340,12 @@ impl Curve {
     }
 
     /// Returns a table of all settings that were tried, followed by the baselines.
-    pub(crate) fn table(&self) -> Table {
-        self.table_of(&self.rows())
-    }
-
-    /// Returns a table of the best setting and its neighbors, followed by the baselines.
     #[must_use]
-    pub fn brief_table(&self) -> Table {
-        self.table_of(&self.brief_rows())
-    }
-
-    fn brief_rows(&self) -> Vec<Row> {
-        let rows = self.rows();
-        let best = compared(&rows).map(|row| row.candidate);
-        match rows.iter().position(|row| Some(row.candidate) == best) {
-            Some(index) => around(&rows, index).to_vec(),
-            None => rows,
-        }
-    }
-
-    fn table_of(&self, settings: &[Row]) -> Table {
-        let settings = settings.iter().map(|row| (self.label(row), row.figures));
+    pub fn table(&self) -> Table {
+        let settings = self
+            .rows()
+            .into_iter()
+            .map(|row| (self.label(&row), row.figures));
         let mut rows = Vec::new();
         for (name, figures) in settings.chain(self.baseline_rows()) {
             let mark = if figures.is_spreading { " *" } else { "" };
@@ -415,8 +375,13 @@ impl Curve {
     }
 
     /// Returns the lines that belong below the [table](Curve::table).
-    pub(crate) fn notes(&self) -> Vec<String> {
-        let mut notes = self.notes_on(&self.rows());
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes: Vec<String> = self
+            .unusual_figures()
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
 
         let origin = if self.wait() > self.question.recovery {
             "longer than --recovery, to let values cross this network"
@@ -440,15 +405,9 @@ impl Curve {
         notes
     }
 
-    /// Returns the lines that belong below the [brief table](Curve::brief_table).
-    #[must_use]
-    pub fn brief_notes(&self) -> Vec<String> {
-        self.notes_on(&self.brief_rows())
-    }
-
-    /// Explains what is unusual about a table of these `settings`.
-    fn notes_on(&self, settings: &[Row]) -> Vec<String> {
-        let shown: Vec<Figures> = settings.iter().map(|row| row.figures).collect();
+    /// Explains what is unusual about the figures in the table.
+    fn unusual_figures(&self) -> Vec<&'static str> {
+        let shown: Vec<Figures> = self.rows().iter().map(|row| row.figures).collect();
         let mut notes = Vec::new();
         if shown.iter().any(|row| row.is_spreading) {
             notes.push("* Values were still spreading shortly before the runs ended. With a longer --recovery, more of them may arrive.");
@@ -471,71 +430,10 @@ impl Curve {
                 "Some times are missing, because Swelkie could not find the values in your nodes' messages.",
             );
         }
-        if self.all_runs().any(|run| run.acknowledged < run.required) {
-            notes.push("Some values count as lost because the nodes refused them, or were too slow for --rate.");
+        if self.all_runs().any(|run| run.acknowledged < VALUES_PER_RUN) {
+            notes.push("Some values count as lost because the nodes refused them, or did not answer in time.");
         }
-        if self.all_runs().any(|run| run.required < VALUES_PER_RUN) {
-            notes.push("The table leaves out the values that a node did not accept because it was down or paused.");
-        }
-
-        let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();
-        notes.extend(self.describe_faults());
-        notes.extend(self.describe_obstacle());
         notes
-    }
-
-    /// Explains what the fault schedule means for the figures, if there is a schedule.
-    fn describe_faults(&self) -> Option<String> {
-        let file = self.cell().faults.as_ref()?;
-        let name = &file.name;
-        let rows = self.rows();
-        let recommended = cheapest(&rows);
-        if !self.activity(recommended).faults {
-            let setting = recommended.map_or("any setting".to_owned(), |row| self.label(row));
-            return Some(format!(
-                "The faults of {name} had no effect on which values arrived with {setting}."
-            ));
-        }
-
-        let tables = &file.spec.document().fault;
-        let has_short_kill = tables
-            .iter()
-            .any(|table| table.kind.get_ref().terminates() && table.duration.is_some());
-        let mut text = format!("The faults of {name} are timed from the first broadcast.");
-        if self.all_runs().any(|run| run.has_stopped_nodes) {
-            text += " A node that goes down and never comes back does not have to get the values, so \
-                     \"all nodes\" means the nodes that are still running.";
-        } else if has_short_kill && rows.iter().all(|row| row.leaning == Side::Short) {
-            text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
-        }
-
-        let has_lasting_link_fault = tables.iter().any(|table| {
-            !table.kind.get_ref().targets_processes()
-                && table.duration.is_none()
-                && table.until.is_none()
-        });
-        if has_lasting_link_fault {
-            text += " Faults of the network end shortly before the final reads, so a node that retries \
-                     often can still deliver its values then.";
-        }
-        Some(text)
-    }
-
-    /// Says why the table has no baselines, if the faults are the reason.
-    fn describe_obstacle(&self) -> Option<String> {
-        let reason = match self.obstacle? {
-            Obstacle::UnsupportedFault => {
-                "the lab cannot inject these faults into a built-in strategy. It supports timed \
-                 faults with fixed targets, other than those of clocks, disks and connections."
-            }
-            Obstacle::ChangingFaults => {
-                "the faults change during a run. The lab measures a strategy with \
-                 a single value, so its faults must start at 0s and outlast the broadcasts."
-            }
-        };
-        Some(format!(
-            "`{SAMPLING}` and `{FLOODING}` are left out of the table, because {reason}"
-        ))
     }
 }
 

@@ -187,12 +187,6 @@ impl Plan {
         self.config.recovery.timeout
     }
 
-    /// Returns the time for which a client waits for a reply.
-    #[must_use]
-    pub fn rpc_timeout(&self) -> Duration {
-        self.config.rpc_timeout
-    }
-
     /// Returns the neighbor graph, for workloads that have one.
     #[must_use]
     pub fn topology(&self) -> Option<&Topology> {

@@ -69,14 +69,11 @@ impl Program for Model {
         let reached_all = groups.count() as u64 * self.together;
         Ok(Some(ProgramRun {
             acknowledged: VALUES_PER_RUN,
-            required: VALUES_PER_RUN,
             reached_all,
             messages: (!self.is_periodic).then_some((setting * VALUES_PER_RUN as f64) as u64),
             median_time: Some(Duration::from_millis(5)),
             is_spreading: self.is_periodic && reached_all < VALUES_PER_RUN,
             left_topology: false,
-            met_faults: MetFaults::None,
-            has_stopped_nodes: false,
             wait: Duration::from_secs(10),
             is_overdue: false,
             work: self.work,
@@ -101,10 +98,14 @@ fn curve(bounds: &str) -> Curve {
 
 /// Runs a search without baselines, which would take most of the time.
 fn search(mut curve: Curve, model: &Model, seed: u64) -> Curve {
-    let obstacle = curve.obstacle.replace(Obstacle::ChangingFaults);
-    let mut found = search_with_baselines(curve, model, seed);
-    found.obstacle = obstacle;
-    found
+    while model.runs_left.load(Ordering::Relaxed) > 0 {
+        let Some(step) = steps::next(&curve) else {
+            curve.is_finished = true;
+            break;
+        };
+        curve.run_step(step, model, Seed(seed), CONTROL).unwrap();
+    }
+    curve
 }
 
 fn search_with_baselines(mut curve: Curve, model: &Model, seed: u64) -> Curve {
@@ -112,6 +113,12 @@ fn search_with_baselines(mut curve: Curve, model: &Model, seed: u64) -> Curve {
         curve.advance(model, Seed(seed), CONTROL).unwrap();
     }
     curve
+}
+
+impl Curve {
+    fn sentences(&self) -> Vec<String> {
+        [self.conclusion(), self.remarks()].concat()
+    }
 }
 
 fn total_runs(curve: &Curve) -> usize {
@@ -150,7 +157,7 @@ fn finds_every_crossing_in_either_direction() {
     ];
     for ((name, shape, crossings), seed) in shapes.into_iter().cartesian_product(0..5) {
         let found = search(curve("0..1"), &model(shape), seed);
-        let context = format!("{name}, seed {seed}: {:?}", found.conclusion());
+        let context = format!("{name}, seed {seed}: {:?}", found.sentences());
         assert!(!has_wrong_verdict(&found, shape), "{context}");
         assert!(total_runs(&found) <= 100, "{context}");
 
@@ -238,7 +245,7 @@ fn lucky_runs_confirm_nothing_once_whole_runs_have_failed() {
         let mut curve = curve("1..24");
         curve.question.sampling.target = 0.99;
         let found = search(curve, &model, seed);
-        let text = [found.conclusion(), found.details()].concat().join(" ");
+        let text = [found.sentences(), found.details()].concat().join(" ");
         assert!(
             text.contains("do not show which x") && text.contains("no value was lost in"),
             "{text}"
@@ -257,7 +264,7 @@ fn many_runs_go_to_a_setting_that_is_clear_of_the_losses() {
         let mut curve = curve("100..8000");
         curve.question.sampling.target = 0.99;
         let found = search(curve, &model, seed);
-        let text = found.conclusion().join(" ");
+        let text = found.sentences().join(" ");
         let rows = found.rows();
         let row = rows::best(&rows).unwrap();
         let setting = found.question.candidates.value(row.candidate);
@@ -289,7 +296,7 @@ fn suggested_trials_confirm_a_flawless_setting_although_whole_runs_fail() {
         let mut curve = curve("1..5");
         curve.question.sampling.target = 0.99;
         curve.question.trials = Some(trials);
-        let text = search(curve, &model, 0).conclusion().join(" ");
+        let text = search(curve, &model, 0).sentences().join(" ");
         assert!(text.contains(expected), "{text}");
     }
 }
@@ -329,14 +336,6 @@ fn answer_names_every_sufficient_setting_if_the_results_change_twice() {
 }
 
 #[test]
-fn brief_table_has_the_answer_and_its_neighbors() {
-    let found = search(curve("1..24"), &model(|x| f64::from(x >= 8.0)), 0);
-    let rows = found.brief_table().rows;
-    assert!(found.table().rows.len() > rows.len());
-    assert_eq!((rows.len(), &*rows[0][0], &*rows[1][0]), (3, "x=7", "x=8"));
-}
-
-#[test]
 fn page_shows_code_without_backticks() {
     let found = search(curve("1..2"), &model(|_| 1.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();
@@ -362,47 +361,11 @@ fn page_shades_the_undecided_settings_and_leaves_the_answer_to_its_headline() {
 fn program_that_leaves_the_topology_is_not_compared_silently() {
     let mut found = search(curve("1..2"), &model(|_| 1.0), 0);
     found.baselines = Baselines::new(found.cell(), Seed(0), CONTROL).unwrap();
-    let warns = |curve: &Curve| curve.conclusion().join(" ").contains("--topology total");
+    let warns = |curve: &Curve| curve.sentences().join(" ").contains("--topology total");
     assert!(!warns(&found));
 
     found.runs.get_mut(&1).unwrap()[0].left_topology = true;
     assert!(warns(&found));
-}
-
-#[test]
-fn baselines_need_faults_that_are_the_same_for_every_value() {
-    for (keys, obstacle) in [
-        ("targets = 'n0'", None),
-        ("targets = 'one'\nfor = '5s'", None),
-        (
-            "targets = 'n0'\nfor = '500ms'",
-            Some(Obstacle::ChangingFaults),
-        ),
-        (
-            "targets = 'n0'\nat = '500ms'",
-            Some(Obstacle::ChangingFaults),
-        ),
-        (
-            "targets = 'n0'\nfor = '1s'\nevery = '2s'",
-            Some(Obstacle::ChangingFaults),
-        ),
-        ("targets = 'busiest'", Some(Obstacle::UnsupportedFault)),
-    ] {
-        let schedule = swelkie_faults::parse("", &format!("[[fault]]\nkind = 'kill'\n{keys}"));
-        let mut question = curve("1..2").question;
-        question.sampling.cell.faults = Some(crate::cell::ScheduleFile {
-            name: "faults.toml".to_owned(),
-            spec: schedule.unwrap().into(),
-        });
-        let curve = Curve::new(question);
-        assert_eq!(curve.obstacle, obstacle, "{keys}");
-
-        if obstacle.is_some() {
-            let found = search_with_baselines(curve, &model(|_| 1.0), 0);
-            assert!(found.baselines.is_none(), "{keys}");
-            assert!(found.notes().join(" ").contains("are left out"), "{keys}");
-        }
-    }
 }
 
 #[test]
@@ -439,7 +402,7 @@ fn sentences_summarize_the_table() {
     let texts = models.map(|(name, model)| {
         let found = search(curve("1..24"), &model, 0);
         let mut lines = vec![format!("# {name}")];
-        lines.extend(found.conclusion());
+        lines.extend(found.sentences());
         lines.extend(found.details());
         lines.push(found.table().render(None));
         if model.is_periodic {
