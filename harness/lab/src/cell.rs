@@ -139,25 +139,23 @@ pub struct ScheduleFile {
 }
 
 impl ScheduleFile {
-    /// Returns the first `interval` of the random faults, if they end with the last broadcast. The
-    /// broadcasts must span that much time to meet a fair sample of the faults.
-    #[must_use]
-    pub fn first_random_period(&self) -> Option<Range<Duration>> {
-        let random = self.spec.document().random.as_ref()?;
-        let at = random.at.unwrap_or_default().0;
-        let interval = random.interval.as_ref();
-        let interval = interval.map_or(faults::DEFAULT_INTERVAL, |time| time.get_ref().0);
-        random.until.is_none().then_some(at..at + interval)
-    }
-
-    /// Iterates over the first periods of the faults that recur until the last broadcast.
-    fn first_periods(&self) -> impl Iterator<Item = Range<Duration>> {
+    /// Iterates over the first periods of the faults that recur. The broadcasts must span that much
+    /// time to meet a fair sample of those faults.
+    pub(crate) fn first_periods(&self) -> impl Iterator<Item = Range<Duration>> {
         let repeated = self.spec.document().fault.iter().filter_map(|table| {
             let at = table.at.as_ref().map(|at| at.get_ref().0);
             let at = at.unwrap_or_default();
             Some(at..at + table.every.as_ref()?.get_ref().0)
         });
-        repeated.chain(self.first_random_period())
+        let random = self.spec.document().random.as_ref().map(|random| {
+            let at = random.at.unwrap_or_default().0;
+            let interval = random.interval.as_ref();
+            let interval = interval.map_or(faults::DEFAULT_INTERVAL, |time| time.get_ref().0);
+            let until = random.until.as_ref();
+            let until = until.map_or(Duration::MAX, |time| time.get_ref().0);
+            at..until.clamp(at, at + interval)
+        });
+        repeated.chain(random)
     }
 }
 
@@ -329,12 +327,6 @@ impl Cell {
         self.written.iter().any(|(name, _)| name == key)
     }
 
-    /// Adds a fault schedule to a cell that has none, without checking that trials can run it.
-    pub fn set_faults(&mut self, file: ScheduleFile) {
-        self.written.push(("faults".to_owned(), file.name.clone()));
-        self.faults = Some(file);
-    }
-
     /// Returns the strategy and its parameters. The cell must have passed [`Cell::check`].
     pub(crate) fn parsed_strategy(&self) -> ParsedSpec {
         let parsed = self.registry.parse(&self.strategy);
@@ -429,8 +421,12 @@ impl Cell {
     ///
     /// Under a fault schedule, each later broadcast comes at a random time in the interval that
     /// leads up to it. Evenly spaced values could all hit a fault that repeats, or all miss it.
-    #[must_use]
-    pub fn broadcast_times(&self, count: u32, interval: Duration, seed: Seed) -> Vec<Duration> {
+    pub(crate) fn broadcast_times(
+        &self,
+        count: u32,
+        interval: Duration,
+        seed: Seed,
+    ) -> Vec<Duration> {
         let mut times: Vec<Duration> = (0..count).map(|index| interval * index).collect();
         if self.faults.is_some() {
             let mut rng = seed.fork("broadcast times");
@@ -508,24 +504,21 @@ impl Cell {
     /// Returns the equivalent of a test's time limit, at which random and repeating faults end. It
     /// is the latest time for the last broadcast, unless the schedule in `file` has a later `until`.
     fn fault_time_limit(&self, file: &ScheduleFile) -> Result<Duration, CellError> {
-        let random = file.spec.document().random.as_ref();
-        if random.is_none() && file.first_periods().next().is_none() {
-            return Ok(self.horizon);
-        }
-
-        let span = self.every * (self.broadcasts - 1);
         // Only the broadcasts from the start of a period on count toward its length.
         let needed = file
             .first_periods()
             .map(|period| period.start.saturating_sub(self.start) + (period.end - period.start))
             .max();
-        if let Some(needed) = needed
-            && span < needed
-        {
+        let Some(needed) = needed else {
+            return Ok(self.horizon);
+        };
+        let span = self.every * (self.broadcasts - 1);
+        if span < needed {
             let file = file.name.clone();
             return Err(CellError::TooFewBroadcasts { file, needed, span });
         }
 
+        let random = file.spec.document().random.as_ref();
         let until = random.and_then(|random| random.until.as_ref());
         let until = until.map_or(Duration::ZERO, |time| time.get_ref().0);
         let limit = until.max(self.start + span);
@@ -669,7 +662,7 @@ impl Cell {
         {
             return Err(CellError::NoTimeToCatchUp(end));
         }
-        Ok(())
+        self.check_overlap()
     }
 }
 
@@ -720,6 +713,34 @@ pub enum CellError {
         needed: Duration,
         /// The time from the first broadcast to the last.
         span: Duration,
+    },
+    /// Too few broadcasts come after the start of a fault.
+    #[error(
+        "a fault of {file} starts at {}, which is too late for broadcasts that end at {}",
+        exact_duration(*start),
+        exact_duration(*last)
+    )]
+    FaultTooLate {
+        /// The name of the schedule file.
+        file: String,
+        /// The start of the fault.
+        start: Duration,
+        /// The latest time of the last broadcast.
+        last: Duration,
+    },
+    /// A fault is over before the first broadcast.
+    #[error(
+        "a fault of {file} is over at {}, but the broadcasts only start at {}",
+        exact_duration(*end),
+        exact_duration(*first)
+    )]
+    FaultTooEarly {
+        /// The name of the schedule file.
+        file: String,
+        /// The end of the fault.
+        end: Duration,
+        /// The time of the first broadcast.
+        first: Duration,
     },
     /// A fault lasts until this time, which is not before the horizon.
     #[error(

@@ -164,11 +164,9 @@ impl Simulation {
             .counters
             .finish(self.members.shared.now, end_reason, is_cut_off);
 
-        let trial = &mut self.members.counters.trial;
-        transport.report_faults(trial);
-
         // Blame the horizon if it left no time to wait, or if a rumor reached a new node in the
         // second half of the wait.
+        let trial = &mut self.members.counters.trial;
         let midpoint = Time(self.wait_start.0.midpoint(self.horizon.0));
         let is_late = |rumor: &Reach| rumor.start + rumor.last_delivery >= midpoint;
         trial.is_timed_out = is_cut_off
@@ -218,15 +216,11 @@ impl Simulation {
                 return EndReason::Idle;
             }
 
-            let was_spreading = self.members.counters.is_spreading();
-
             // The order of these branches is the order of simultaneous events.
             self.members.shared.now = next;
             if fault_due == next {
                 transport.apply_faults(&mut self.members);
-                continue;
-            }
-            if broadcast_due == next {
+            } else if broadcast_due == next {
                 self.broadcast(transport);
             } else if message_due == next {
                 transport.deliver(&mut self.members);
@@ -235,12 +229,6 @@ impl Simulation {
             {
                 self.members.fire(timer);
                 self.send(transport, timer.node);
-            }
-
-            // Nodes that only compare what they all have already do not put a fault to the test.
-            let is_active = self.next_broadcast > 0 && self.members.counters.last_activity == next;
-            if was_spreading || is_active {
-                transport.meet_active_faults();
             }
         }
         self.members.counters.end_reason()

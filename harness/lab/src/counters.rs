@@ -86,8 +86,6 @@ impl Counters {
                 traffic: TrialTraffic::default(),
                 setup: TrialTraffic::default(),
                 peak_load: 0,
-                met_fault: false,
-                met_every_fault: false,
                 end_reason: EndReason::Quiescent,
                 is_cut_off: false,
                 is_timed_out: false,
@@ -216,12 +214,6 @@ impl Counters {
     /// Returns `true` if every rumor has reached the whole audience, or was rejected.
     pub(crate) fn is_complete(&self) -> bool {
         self.incomplete_rumors == 0
-    }
-
-    /// Returns `true` if a rumor has been broadcast, and has yet to reach the whole audience.
-    pub(crate) fn is_spreading(&self) -> bool {
-        let future_rumors = self.trial.rumors.len() - self.rumors.len();
-        self.incomplete_rumors as usize > future_rumors
     }
 
     fn is_stopped(&self, node: Peer) -> bool {

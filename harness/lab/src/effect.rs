@@ -4,53 +4,21 @@
 //! A result that is labeled with such a condition would be misread, so every table, sentence and
 //! chart marks the condition.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::BitOrAssign;
 
 use serde::{Deserialize, Serialize};
-use swelkie_faults::{FaultKind, Origin, Schedule};
 use swelkie_protocol::Seed;
 use swelkie_workloads::topology::Shape;
 
 use crate::Trial;
 use crate::cell::{Cell, CellTopology, ClockMode};
-use crate::interval::Proportion;
-
-/// The share of the trials that must meet every fault. If only a few do, a strategy can reach all
-/// nodes in 99% of the trials, although it tolerates no fault.
-const MIN_SHARE_WITH_FAULTS: f64 = 0.1;
-
-/// Groups the indices of the faults in `schedule` that are occurrences of one fault: its repeats,
-/// or the random faults of one kind. A trial must meet one fault of each group.
-#[must_use]
-pub fn fault_groups(schedule: &Schedule) -> Vec<Vec<usize>> {
-    let mut groups = Vec::new();
-    let mut random: BTreeMap<FaultKind, Vec<usize>> = BTreeMap::new();
-    for repeats in schedule.repeats() {
-        let fault = &schedule.faults[repeats[0]];
-        if fault.origin == Origin::Random {
-            random
-                .entry(fault.scope.action)
-                .or_default()
-                .extend(repeats);
-        } else {
-            groups.push(repeats);
-        }
-    }
-    groups.extend(random.into_values());
-    groups
-}
 
 /// The kinds of event that occurred in at least one trial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activity {
     /// `true` if a timer fired.
     pub timers: bool,
-    /// `true` if a trial [met a fault](Trial::met_fault).
-    pub faults: bool,
-    /// The trials that [met every fault](Trial::met_every_fault).
-    pub every_fault: Proportion,
     /// `true` if a node sent a message before the first broadcast.
     pub setup: bool,
 }
@@ -59,26 +27,14 @@ impl Activity {
     pub(crate) fn of(trial: &Trial) -> Activity {
         Activity {
             timers: trial.traffic.timers > 0,
-            faults: trial.met_fault,
-            every_fault: Proportion {
-                successes: trial.met_every_fault.into(),
-                trials: 1,
-            },
             setup: trial.setup.sent > 0,
         }
-    }
-
-    fn are_faults_rare(self) -> bool {
-        let share = self.every_fault.estimate();
-        share.is_none_or(|share| share < MIN_SHARE_WITH_FAULTS)
     }
 }
 
 impl BitOrAssign for Activity {
     fn bitor_assign(&mut self, other: Activity) {
         self.timers |= other.timers;
-        self.faults |= other.faults;
-        self.every_fault += other.every_fault;
         self.setup |= other.setup;
     }
 }
@@ -113,10 +69,6 @@ pub enum Reason {
     SingleBroadcast,
     /// The fault schedule has its own latency.
     LatencyOverridden,
-    /// No trial [met a fault](Trial::met_fault).
-    FaultsMissed,
-    /// Few or no trials [met every fault](Trial::met_every_fault).
-    SomeFaultsMissed,
 }
 
 impl Ineffective {
@@ -124,7 +76,7 @@ impl Ineffective {
     pub(crate) fn is_certain(&self) -> bool {
         !matches!(
             self.reason,
-            Reason::UndeclaredTopology | Reason::OnlyPicksHubs | Reason::SomeFaultsMissed
+            Reason::UndeclaredTopology | Reason::OnlyPicksHubs
         )
     }
 
@@ -134,7 +86,6 @@ impl Ineffective {
         match self.reason {
             Reason::UndeclaredTopology => "(effect unknown)",
             Reason::OnlyPicksHubs => "(only picks hubs)",
-            Reason::SomeFaultsMissed => "(some had no effect)",
             _ => "(no effect)",
         }
     }
@@ -160,10 +111,6 @@ impl fmt::Display for Ineffective {
             Reason::NoNodes => "the percentage rounds to no node",
             Reason::SingleBroadcast => "there is only one broadcast",
             Reason::LatencyOverridden => "the fault schedule sets the latency",
-            Reason::FaultsMissed => "no value was spreading while the faults were active",
-            Reason::SomeFaultsMissed => {
-                "in most trials, no value was spreading during one of the faults"
-            }
         };
         write!(f, "{} {}: {reason}", self.name, self.mark())
     }
@@ -196,10 +143,6 @@ impl Cell {
             "immune-hubs" if self.rounds_to_no_node(self.immune_hubs) => Some(Reason::NoNodes),
             "every" if self.broadcasts == 1 => Some(Reason::SingleBroadcast),
             "latency" if self.schedule_sets_latency() => Some(Reason::LatencyOverridden),
-            "faults" if self.faults.is_some() && !activity.faults => Some(Reason::FaultsMissed),
-            "faults" if self.faults.is_some() && activity.are_faults_rare() => {
-                Some(Reason::SomeFaultsMissed)
-            }
             _ => None,
         }
     }

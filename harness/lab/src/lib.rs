@@ -38,6 +38,7 @@ pub mod experiment;
 pub mod interval;
 pub mod measure;
 mod members;
+mod overlap;
 pub mod result;
 pub mod runner;
 pub mod sweep;

@@ -18,7 +18,7 @@ use super::measure::{Measurements, Metric, Scale};
 use super::sweep::Number;
 
 /// The version of the result format and of the simulation. Older results are not reused.
-pub const VERSION: u32 = 15;
+pub const VERSION: u32 = 16;
 
 /// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -69,11 +69,6 @@ pub struct Trial {
     /// The maximum number of messages that one node received in a
     /// [`load_window`](super::Conditions::load_window).
     pub peak_load: u32,
-    /// `true` if a fault was active while a rumor was spreading, made a node forget a rumor, or was
-    /// a `restart`.
-    pub met_fault: bool,
-    /// `true` if that holds for each [group of faults](crate::effect::fault_groups).
-    pub met_every_fault: bool,
     /// The reason why the trial ended.
     pub end_reason: EndReason,
     /// `true` if messages, timers or broadcasts were still pending at the end.

@@ -64,15 +64,7 @@ pub fn of_cells(cells: &[CellResult]) -> Option<String> {
         return Some("Nothing was measured, because no node accepted a value.".to_owned());
     }
 
-    // A strategy that never met a fault would win a ranking without tolerating that fault.
-    let missed = [Reason::FaultsMissed, Reason::SomeFaultsMissed];
-    let mut conditions = cells.iter().flat_map(|cell| &cell.ineffective);
-    let summary = if conditions.any(|condition| missed.contains(&condition.reason)) {
-        summarize(cells)? + " Where a fault had no effect, this does not show that it is tolerated."
-    } else {
-        recommend(cells).or_else(|| summarize(cells))?
-    };
-
+    let summary = recommend(cells).or_else(|| summarize(cells))?;
     let timed_out: u64 = cells.iter().map(|cell| cell.measurements.timed_out).sum();
     if timed_out == 0 {
         return Some(summary);
@@ -524,9 +516,6 @@ pub(crate) fn describe_conditions(cell: &Cell, ineffective: &[Ineffective]) -> S
             ("nodes" | "topology", _) => {}
             ("loss", _) => others.push(format!("{} loss", exact_fraction(cell.loss))),
             ("faults", None) => others.push(format!("the faults of {value}")),
-            (_, Some(Reason::SomeFaultsMissed)) => {
-                others.push(format!("only some of the faults of {value}"));
-            }
             (_, None) => others.push(format!("{name} {value}")),
             _ => {}
         }

@@ -44,11 +44,6 @@ impl Loader {
         }
     }
 
-    /// Returns `true` if the experiment has no file.
-    pub(super) fn is_command_line(&self) -> bool {
-        self.source.is_none()
-    }
-
     /// Returns the registry of strategies.
     pub(super) fn registry(&self) -> &Registry {
         &self.registry

@@ -143,8 +143,8 @@ impl Experiment {
     /// Creates an experiment that consists of one threshold block.
     ///
     /// The experiment is called `name`, followed by a digest of the searches. Searches with other
-    /// conditions therefore store their results apart. Topology files and fault schedules are read
-    /// relative to the current directory.
+    /// conditions therefore store their results apart. A topology file is read relative to
+    /// the current directory.
     ///
     /// # Errors
     /// Returns the first error in the block or in a file that it refers to.

@@ -8,6 +8,7 @@ use swelkie_faults as faults;
 use swelkie_network::Latency;
 use swelkie_nodes::registry::{NodeEntry, SpecError, assignments};
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
+use swelkie_protocol::text::list;
 use swelkie_protocol::units::{
     Unit, UnitError, exact_duration, parse_duration, parse_fraction, parse_rate, parse_size,
 };
@@ -20,6 +21,7 @@ use super::matrix::{Combination, Description};
 use crate::cell::{
     Cell, CellError, CellTopology, ClockMode, STRATEGY, ScheduleFile, Until, adjacency, node_ids,
 };
+use crate::overlap::SUGGESTED_BROADCASTS;
 use crate::{Origin, PROGRAM_HELP, executable};
 
 /// The maximum number of nodes, and of broadcasts, in a trial.
@@ -177,6 +179,8 @@ impl<'a> CellParser<'a> {
                 | CellError::UnmodeledFault { .. }
                 | CellError::NothingAccepted
                 | CellError::TooFewBroadcasts { .. }
+                | CellError::FaultTooLate { .. }
+                | CellError::FaultTooEarly { .. }
                 | CellError::ListedOperations(_) => "faults",
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) | CellError::NoTimeToCatchUp(_) => "horizon",
@@ -186,14 +190,13 @@ impl<'a> CellParser<'a> {
                 CellError::Strategy(SpecError::UnknownNode { similar: None, .. }) => {
                     diagnostic.with_help(PROGRAM_HELP)
                 }
-                CellError::TooFewBroadcasts { needed, .. } => {
-                    // Suggest about three times the minimum, so that a trial has several faults.
-                    let every = exact_duration(needed / 20);
-                    let mut help = format!("set `broadcasts = 60` and `every = \"{every}\"`");
-                    if self.loader.is_command_line() {
-                        help += " in a `[[threshold]]` block of an experiment";
-                    }
-                    diagnostic.with_help(help)
+                CellError::FaultTooLate { .. } => diagnostic
+                    .with_label(
+                        "at least a tenth of the broadcasts must come after each fault starts",
+                    )
+                    .with_help(covering_help(cell)),
+                CellError::TooFewBroadcasts { .. } | CellError::FaultTooEarly { .. } => {
+                    diagnostic.with_help(covering_help(cell))
                 }
                 _ => diagnostic,
             }
@@ -349,4 +352,29 @@ impl<'a> CellParser<'a> {
         let text = self.loader.read(&path);
         text.map_err(|error| self.error(key, format!("cannot read {}: {error}", path.display())))
     }
+}
+
+/// Says how to make the broadcasts of `cell` cover its whole fault schedule.
+fn covering_help(cell: &Cell) -> String {
+    let every = cell.suggested_interval();
+    let mut keys = vec![
+        format!("`broadcasts = {SUGGESTED_BROADCASTS}`"),
+        format!("`every = \"{}\"`", exact_duration(every)),
+    ];
+
+    // Leave the nodes as much time to catch up as the broadcasts take.
+    let horizon = 2 * SUGGESTED_BROADCASTS * every;
+    if horizon > cell.horizon {
+        keys.push(format!("`horizon = \"{}\"`", exact_duration(horizon)));
+    }
+
+    let removal = if cell.start.is_zero() {
+        ""
+    } else {
+        "remove `start`, and "
+    };
+    format!(
+        "to cover the faults, {removal}set {}",
+        list(&keys, keys.len())
+    )
 }

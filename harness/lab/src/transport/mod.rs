@@ -19,7 +19,6 @@ use swelkie_nodes::strategy::Rumor;
 use swelkie_protocol::{Peer, Seed, Time};
 
 use super::members::{MemberTimer, Members};
-use super::trial::Trial;
 
 pub(crate) use network::NetworkTransport;
 pub(crate) use rounds::Rounds;
@@ -48,12 +47,6 @@ pub(crate) trait Transport {
 
     /// Starts and ends the faults that are due now.
     fn apply_faults(&mut self, _members: &mut Members) {}
-
-    /// Records that a rumor was spreading under the faults that are active now.
-    fn meet_active_faults(&mut self) {}
-
-    /// Records in `trial` which faults it has met.
-    fn report_faults(&self, _trial: &mut Trial) {}
 
     /// Offers a client's broadcast to `node`.
     fn offer_broadcast(&mut self, _node: Peer, _rumor: Rumor) -> Admission {

@@ -8,7 +8,7 @@
 
 use std::collections::VecDeque;
 
-use swelkie_faults::{Action, FaultEdge, FaultStep, NetworkPlan, Plan, ProcessFault};
+use swelkie_faults::{Action, FaultEdge, FaultStep, Plan, ProcessFault};
 use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
     NetworkSettings, Packet, SendOutcome,
@@ -19,9 +19,7 @@ use swelkie_protocol::{Peer, Seed, Time};
 
 use super::{Admission, LOSS, Transport, Uplink};
 use crate::conditions::Conditions;
-use crate::effect::fault_groups;
 use crate::members::{MemberTimer, Members};
-use crate::trial::Trial;
 
 /// A transport over the simulated network, with uplink limits and process faults.
 #[derive(Debug)]
@@ -35,12 +33,6 @@ pub(crate) struct NetworkTransport {
     next_step: usize,
     /// For each fault, `true` if it stops nodes permanently.
     permanent: Vec<bool>,
-    /// The result of [`fault_groups`].
-    groups: Vec<Vec<usize>>,
-    /// For each fault, `true` if the trial has [met](Trial::met_fault) it.
-    met: Vec<bool>,
-    /// The indices of the active faults that the trial has yet to meet.
-    unmet: Vec<usize>,
     /// The network. Its payloads are message handles.
     network: Network<u32>,
     states: Vec<NodeState>,
@@ -114,9 +106,6 @@ impl NetworkTransport {
             steps: plan.schedule.steps(),
             next_step: 0,
             permanent,
-            groups: fault_groups(&plan.schedule),
-            met: vec![false; plan.schedule.faults.len()],
-            unmet: Vec::new(),
             plan,
             states: vec![NodeState::default(); conditions.nodes as usize],
             packets: 0,
@@ -184,8 +173,6 @@ impl Transport for NetworkTransport {
         }
         self.next_step = 0;
         self.packets = 0;
-        self.met.fill(false);
-        self.unmet.clear();
         self.states.fill_with(NodeState::default);
     }
 
@@ -268,19 +255,6 @@ impl Transport for NetworkTransport {
         }
     }
 
-    fn meet_active_faults(&mut self) {
-        while let Some(index) = self.unmet.pop() {
-            self.met[index] = true;
-        }
-    }
-
-    fn report_faults(&self, trial: &mut Trial) {
-        trial.met_fault = self.met.contains(&true) || self.plan.network != NetworkPlan::default();
-        let mut groups = self.groups.iter();
-        trial.met_every_fault =
-            trial.met_fault && groups.all(|group| group.iter().any(|&index| self.met[index]));
-    }
-
     fn offer_broadcast(&mut self, node: Peer, rumor: Rumor) -> Admission {
         let state = self.state(node);
         if !state.is_up() {
@@ -342,7 +316,6 @@ impl NetworkTransport {
     /// Starts the fault at `index` in the schedule.
     fn start_fault(&mut self, members: &mut Members, index: usize) {
         let now = members.shared.now;
-        self.unmet.push(index);
         match self.plan.schedule.faults[index].action.clone() {
             Action::Operator { .. } => unreachable!("a cell rejects operator faults"),
             Action::Link { links, fault } => {
@@ -361,15 +334,8 @@ impl NetworkTransport {
                     wipe: wipe == Some(true),
                 };
                 for node in peers(&nodes) {
-                    let knew = members.shared.known.rumors(node).count();
                     self.start_process_fault(members, node, &fault, kill);
-
-                    // A node that forgets a rumor and comes back must get that rumor again.
-                    let has_forgotten = members.shared.known.rumors(node).count() < knew;
-                    self.met[index] |= has_forgotten && !self.permanent[index];
                 }
-                // A restart takes no time, so no event can happen while it is active.
-                self.met[index] |= fault == ProcessFault::Restart;
             }
         }
     }
@@ -415,7 +381,6 @@ impl NetworkTransport {
 
     /// Ends the fault at `index` in the schedule. A process fault that lasts forever is not undone.
     fn end_fault(&mut self, members: &mut Members, index: usize) {
-        self.unmet.retain(|&active| active != index);
         match self.plan.schedule.faults[index].action.clone() {
             Action::Link { .. } => {
                 let now = members.shared.now;

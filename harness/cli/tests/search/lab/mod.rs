@@ -82,6 +82,8 @@ nodes = [8, 12]
 latency = "5ms exponential"
 loss = "5%"
 faults = "faults.toml"
+broadcasts = 2
+every = "20ms"
 "#;
 
 const FAULTS: &str = r#"
@@ -351,7 +353,7 @@ fn every_strategy_runs_in_small_clusters() {
     let names: Vec<&str> = strategies.map(|entry| entry.name).collect();
     let text = format!(
         "trials = 1\ndefaults = {{ strategy = {names:?}, nodes = [1, 4], \
-         faults = [\"none\", \"faults.toml\"], horizon = \"2s\" }}"
+         faults = [\"none\", \"faults.toml\"], broadcasts = 3, horizon = \"2s\" }}"
     );
     fs::write(directory.path().join("every.toml"), text).expect("a file");
     lab_ok(directory.path(), &["every.toml", "-q"]);
@@ -455,18 +457,19 @@ fn csv_has_column_for_every_condition() {
 #[test]
 fn uplink_serializes_messages() {
     let directory = tempfile::tempdir().expect("a directory");
-    let late_kill = "[[fault]]\nkind = \"kill\"\ntargets = [\"n1\"]\nat = \"1h\"\n";
-    fs::write(directory.path().join("late.toml"), late_kill).expect("a file");
+    // Any schedule selects the other transport.
+    let harmless = "[[fault]]\nkind = \"loss\"\nprobability = \"0.0001%\"\n";
+    fs::write(directory.path().join("harmless.toml"), harmless).expect("a file");
     for (faults, uplink, expected_ms) in [
         ("none", "", 10.0),
         ("none", "uplink = \"1MB/s\"", 100.0),
-        ("late.toml", "uplink = \"1MB/s\"", 100.0),
+        ("harmless.toml", "uplink = \"1MB/s\"", 100.0),
     ] {
         // The hub sends 10 kB to each of nine nodes: 10 ms per message on the uplink, plus 10 ms
         // of latency.
         let experiment = format!(
             "trials = 300\n[defaults]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 10\n\
-             origin = \"n0\"\nlatency = \"10ms\"\npayload = \"10KB\"\nhorizon = \"2h\"\nfaults = \"{faults}\"\n{uplink}"
+             origin = \"n0\"\nlatency = \"10ms\"\npayload = \"10KB\"\nfaults = \"{faults}\"\n{uplink}"
         );
         let found = metric(&measure(directory.path(), &experiment), "time-100");
         assert!(

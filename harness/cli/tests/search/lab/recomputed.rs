@@ -5,8 +5,14 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::atomic::AtomicBool;
 
 use serde_json::{Value, json};
+use swelkie::{Registry, Seed};
+use swelkie_lab::cell::ScheduleFile;
+use swelkie_lab::estimate::Agreement;
+use swelkie_lab::experiment::Experiment;
+use swelkie_lab::runner::{self, Control};
 
 use super::{combined_output, lab, status};
 
@@ -28,16 +34,20 @@ fn recompute(function: &str, parameters: &Value) -> Metrics<f64> {
     serde_json::from_slice(&output.stdout).expect("metrics as JSON")
 }
 
-/// Runs `experiment` and asserts that none of its metrics disagrees with the `recomputed` value.
-fn assert_agrees(directory: &Path, experiment: &str, recomputed: &Metrics<f64>) {
+/// Returns `experiment` with the `recomputed` metrics as its expected results.
+fn expecting(experiment: &str, recomputed: &Metrics<f64>) -> String {
     let expect = recomputed
         .iter()
         .map(|(metric, exact)| format!("{metric} = \"{exact:.6}\""));
     let expect: Vec<String> = expect.collect();
-    let expect = format!("[defaults.expect]\n{}\n", expect.join("\n"));
+    format!("{experiment}\n[defaults.expect]\n{}\n", expect.join("\n"))
+}
+
+/// Runs `experiment` and asserts that none of its metrics disagrees with the `recomputed` value.
+fn assert_agrees(directory: &Path, experiment: &str, recomputed: &Metrics<f64>) {
     fs::write(
         directory.join("cell.toml"),
-        format!("{experiment}\n{expect}"),
+        expecting(experiment, recomputed),
     )
     .expect("a file");
     let output = lab(directory, &["cell.toml", "--from-scratch"]);
@@ -52,7 +62,11 @@ fn assert_agrees(directory: &Path, experiment: &str, recomputed: &Metrics<f64>) 
 #[test]
 #[ignore = "slow"]
 fn random_faults_match_exact_expectation() {
-    let directory = tempfile::tempdir().expect("a directory");
+    let control = Control {
+        jobs: 1,
+        stop: &AtomicBool::new(false),
+        progress: &|_| {},
+    };
     let line = json!([[1], [0, 2], [1, 3], [2, 4], [3]]);
     let complete_graph: Vec<Vec<u32>> = (0..5)
         .map(|node| (0..5).filter(|&other| other != node).collect())
@@ -76,10 +90,9 @@ fn random_faults_match_exact_expectation() {
         let fault = format!(
             "[[fault]]\nkind = \"{kind}\"\ntargets = \"{targets}\"\nat = \"{from}ms\"\n{duration}"
         );
-        fs::write(directory.path().join("faults.toml"), &fault).expect("a file");
         let experiment = format!(
-            "trials = 600\n[defaults]\nstrategy = \"flood\"\nnodes = 5\nlatency = \"10ms\"\n\
-             origin = \"n0\"\nstart = \"{start}ms\"\ntopology = \"{topology}\"\nfaults = \"faults.toml\""
+            "[defaults]\nstrategy = \"flood\"\nnodes = 5\nlatency = \"10ms\"\n\
+             origin = \"n0\"\nstart = \"{start}ms\"\ntopology = \"{topology}\""
         );
         let affected: u32 = affected.parse().expect("a number");
         let parameters = json!({
@@ -87,7 +100,25 @@ fn random_faults_match_exact_expectation() {
             "kind": kind, "affected": affected, "from": from, "until": until,
         });
         let exact = recompute("flood_with_fault", &parameters);
-        assert_agrees(directory.path(), &experiment, &exact);
+
+        // Add the fault after parsing, which would refuse a fault that starts after the broadcast.
+        let text = expecting(&experiment, &exact);
+        let mut experiment = Experiment::parse("cell.toml", &text, &Registry::new()).unwrap();
+        let cell = &mut experiment.cells[0];
+        cell.faults = Some(ScheduleFile {
+            name: "faults.toml".to_owned(),
+            spec: swelkie_faults::parse("faults.toml", &fault).unwrap().into(),
+        });
+
+        let result = runner::run_cell(cell, Seed(0), 600, control)
+            .unwrap()
+            .unwrap();
+        let comparisons = result.comparisons();
+        assert_eq!(comparisons.len(), exact.len());
+        for comparison in comparisons {
+            let disagrees = matches!(comparison.agreement, Agreement::Disagrees { .. });
+            assert!(!disagrees, "{fault}\n{comparison:?}");
+        }
     }
 }
 

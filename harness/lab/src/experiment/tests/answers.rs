@@ -104,24 +104,13 @@ fn other_conditions_without_effect_are_marked() {
 }
 
 #[test]
-fn schedule_that_misses_the_rumor_or_overrides_the_latency_is_marked() {
+fn schedule_that_overrides_the_latency_is_marked() {
     let directory = tempfile::tempdir().unwrap();
     let parse_with = |schedule: &str, conditions: &str| {
         std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
         let text = format!("[defaults]\nstrategy = 'flood'\nfaults = 'faults.toml'\n{conditions}");
         Experiment::parse(directory.path().join("test.toml"), &text, &Registry::new())
     };
-
-    let partition = "[[fault]]\nkind = 'partition'\ntargets = 'one'\nat = '1s'\nfor = '1s'";
-    let late = parse_with(partition, "start = ['0s', '1.5s', '3s']").unwrap();
-    assert_eq!(
-        rows(&run_cells(&late)),
-        [
-            "0s | faults.toml (no effect)",
-            "1.5s | faults.toml",
-            "3s | faults.toml (no effect)"
-        ]
-    );
 
     let slow = parse_with("[network]\nlatency = '5ms'", "latency = ['1ms', '9ms']").unwrap();
     assert_eq!(
@@ -268,9 +257,8 @@ fn silence_counts_only_after_the_faults_that_end() {
         "kind = 'partition'\ntargets = 'n0'\nfor = '3s'",
         "kind = 'restart'\ntargets = 'n0'\nat = '3s'\nwipe = true",
     ] {
-        let results = run_cells(&with_fault(fault, rest));
+        let results = run_cells(&with_unchecked_fault(fault, rest));
         assert_eq!(value(&results[0], Metric::ValuesReachedAll), 1.0, "{fault}");
-        assert_eq!(results[0].ineffective, [], "{fault}");
     }
 
     let results = run_cells(&with_fault("kind = 'partition'\ntargets = 'n0'", rest));
@@ -312,7 +300,11 @@ fn recurring_faults_need_time_during_and_after_the_broadcasts() {
             "broadcasts = 11\nevery = '1s'",
         ),
         (repeating, ""),
-        (&format!("{random}\nuntil = '1h'"), ""),
+        (&format!("{random}\nuntil = '2s'"), ""),
+        (
+            &format!("{random}\nuntil = '1h'"),
+            "broadcasts = 11\nevery = '1s'",
+        ),
     ]
     .map(|(schedule, rest)| {
         let error = with_schedule(schedule, &format!("strategy = 'flood'\n{rest}")).unwrap_err();
@@ -325,63 +317,62 @@ fn recurring_faults_need_time_during_and_after_the_broadcasts() {
     assert_snapshot!(errors.join("\n"));
 }
 
+/// A partition from 1 s to 4 s.
+const CUT: &str = "[[fault]]\nkind = 'partition'\ntargets = 'n0'\nat = '1s'\nfor = '3s'\n";
+
 #[test]
-fn strategy_that_missed_a_fault_is_not_recommended() {
-    let late = "[[fault]]\nkind = 'partition'\ntargets = 'n0'\nat = '3s'\nfor = '1s'";
-    for (schedule, mark) in [
-        (late, "(no effect)"),
+fn broadcasts_must_overlap_with_every_fault() {
+    let restart = "[[fault]]\nkind = 'restart'\ntargets = 'n0'\n";
+    let random = "[random]\nkinds = ['kill']\nuntil = '2s'\n";
+    for (schedule, keys, is_accepted) in [
+        (CUT, "", false),
+        (CUT, "start = '1s'", true),
+        (CUT, "start = '3.9s'", true),
+        (CUT, "start = '4s'", false),
+        // On average, 11 of these values follow the start of the partition, and then 12.
+        (CUT, "broadcasts = 112", false),
+        (CUT, "broadcasts = 113", true),
+        (CUT, "broadcasts = 113\nevery = '0s'", false),
+        // The second value comes at a random time up to 1.1 s, so it is usually too early.
+        (CUT, "broadcasts = 2\nevery = '1.1s'", false),
+        (&format!("{CUT}{restart}at = '9s'"), "start = '1s'", false),
+        (&format!("{restart}at = '1h'"), "broadcasts = 1000", false),
+        (restart, "", true),
+        (restart, "start = '1ms'", false),
+        (random, "broadcasts = 300", true),
+        (random, "broadcasts = 300\nstart = '2s'", false),
+    ] {
+        let result = with_schedule(schedule, &format!("strategy = 'flood'\n{keys}"));
+        assert_eq!(result.is_ok(), is_accepted, "{schedule}\n{keys}");
+    }
+}
+
+#[test]
+fn suggested_broadcasts_are_accepted_and_expose_flooding() {
+    let lasting = "[[fault]]\nkind = 'partition'\ntargets = 'n0'\n";
+    let mut errors = Vec::new();
+    for (schedule, keys) in [
+        (CUT, ""),
+        (CUT, "start = '5s'"),
+        (CUT, "horizon = '4.5s'"),
+        (&format!("{lasting}at = '7ms'"), ""),
+        (&format!("{lasting}at = '2s'\nfor = '1h'"), ""),
+        (&format!("{lasting}at = '20m'"), ""),
         (
-            "[[fault]]\nkind = 'pause'\ntargets = 'n0'\nat = '3s'\nfor = '1s'",
-            "(no effect)",
-        ),
-        (
-            "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '3s'",
-            "(no effect)",
-        ),
-        (
-            &format!("{late}\n[network]\nloss = '1%'"),
-            "(some had no effect)",
-        ),
-        (
-            &format!("{late}\n[[fault]]\nkind = 'slow'\ndelay = '1ms'"),
-            "(some had no effect)",
+            &format!("{CUT}[random]\nkinds = ['loss']\ninterval = '100ms'"),
+            "",
         ),
     ] {
-        // The nodes of `bloom` keep sending during the fault, although they all have the value.
-        let rest = "strategy = ['flood', 'bloom']\nhorizon = '5s'";
-        let results = run_cells(&with_schedule(schedule, rest).unwrap());
-        assert!(
-            rows(&results).iter().all(|row| row.ends_with(mark)),
-            "{schedule}"
-        );
+        let error = with_schedule(schedule, &format!("strategy = 'flood'\n{keys}")).unwrap_err();
+        let help = error.help().unwrap();
+        errors.push(format!("{}\nhelp: {help}", error.message()));
 
-        let sentence = conclusion::of_cells(&results).unwrap();
-        assert!(
-            !sentence.contains('`') && sentence.contains("had no effect"),
-            "{sentence}"
-        );
+        let suggested = help.split('`').filter(|part| part.contains('='));
+        let keys: Vec<&str> = suggested.chain(["strategy = 'flood'"]).collect();
+        let results = run_cells(&with_schedule(schedule, &keys.join("\n")).unwrap());
+        assert!(value(&results[0], Metric::ValuesReachedAll) < 0.5, "{help}");
     }
-}
-
-#[test]
-fn fault_that_few_trials_meet_leads_to_no_recommendation() {
-    // The first partition begins within 10 ms, while the value spreads, in only a few trials.
-    let random = "[random]\nkinds = ['partition']\ninterval = '100ms'\nuntil = '1s'";
-    let rest = "strategy = ['flood', 'flood-retry']\nlatency = '5ms'";
-    let results = run_cells(&with_schedule(random, rest).unwrap());
-    assert!(results.iter().any(|cell| cell.measurements.activity.faults));
-    for row in rows(&results) {
-        assert!(row.ends_with("no effect)"), "{row}");
-    }
-}
-
-#[test]
-fn one_random_fault_of_each_kind_is_enough() {
-    // Most of these partitions fall between two broadcasts.
-    let random = "[random]\nkinds = ['partition']\ninterval = '100ms'";
-    let rest = "strategy = 'flood'\nbroadcasts = 10\nevery = '1s'";
-    let results = run_cells(&with_schedule(random, rest).unwrap());
-    assert_eq!(results[0].ineffective, []);
+    assert_snapshot!(errors.join("\n"));
 }
 
 #[test]
@@ -397,34 +388,6 @@ fn schedule_that_a_trial_would_change_is_refused() {
 
     let lasting = "[[fault]]\nkind = 'loss'\nprobability = '10%'\nfor = '1h'";
     assert!(with_schedule(lasting, "strategy = 'flood'").is_ok());
-}
-
-#[test]
-fn late_kill_counts_only_if_the_node_forgets_the_value() {
-    for (keys, strategy, is_met) in [
-        ("kind = 'kill'\nfor = '1s'", "own-file", false),
-        ("kind = 'kill'\nfor = '1s'", "flood", true),
-        ("kind = 'kill'\nfor = '1s'\nwipe = true", "own-file", true),
-        ("kind = 'restart'", "own-file", true),
-    ] {
-        let fault = format!("{keys}\ntargets = 'n0'\nat = '3s'");
-        let results = run_cells(&with_fault(&fault, &format!("strategy = '{strategy}'")));
-        assert_eq!(
-            results[0].ineffective.is_empty(),
-            is_met,
-            "{strategy}\n{keys}"
-        );
-    }
-}
-
-#[test]
-fn timers_before_the_first_broadcast_do_not_meet_a_fault() {
-    let partition = "kind = 'partition'\ntargets = 'n0'\nfor = '1s'";
-    let rest = "strategy = 'bloom'\nstart = '2s'\nhorizon = '4s'\nlatency = ['0ms', '1ms']\n\
-                clocks = 'synchronized'";
-    for row in rows(&run_cells(&with_fault(partition, rest))) {
-        assert!(row.ends_with("faults.toml (no effect)"), "{row}");
-    }
 }
 
 #[test]
@@ -486,6 +449,17 @@ fn with_restart(at: &str, rest: &str) -> Experiment {
 /// Parses an experiment with 5 nodes and a fault that has these `keys`. `rest` continues the defaults.
 fn with_fault(keys: &str, rest: &str) -> Experiment {
     with_schedule(&format!("[[fault]]\n{keys}"), rest).unwrap()
+}
+
+/// Like [`with_fault`], but allows a fault that starts after the broadcasts.
+fn with_unchecked_fault(keys: &str, rest: &str) -> Experiment {
+    let schedule = swelkie_faults::parse("", &format!("[[fault]]\n{keys}")).unwrap();
+    let mut experiment = parse(&format!("[defaults]\nnodes = 5\n{rest}")).unwrap();
+    experiment.cells[0].faults = Some(crate::cell::ScheduleFile {
+        name: "faults.toml".to_owned(),
+        spec: schedule.into(),
+    });
+    experiment
 }
 
 fn with_schedule(schedule: &str, rest: &str) -> Result<Experiment, Diagnostic> {
@@ -595,9 +569,13 @@ fn views_that_change_within_a_round_trip_stop_sending_the_value() {
 #[test]
 fn endless_gossip_ends_once_no_node_can_lose_the_value() {
     let wipe = "kind = 'kill'\ntargets = 'n0'\nat = '1s'\nfor = '1s'\nwipe = true";
-    let results = run_cells(&with_fault(wipe, "strategy = 'bloom'\nhorizon = '20s'"));
+    let results = run_cells(&with_unchecked_fault(
+        wipe,
+        "strategy = 'bloom'\nhorizon = '20s'",
+    ));
     assert_eq!(results[0].measurements.cut_off.reached_all, 50);
-    assert!(results[0].measurements.activity.faults);
+    // The node gets the value again after its restart.
+    assert!(value(&results[0], Metric::LastTime) >= 2000.0);
 }
 
 #[test]
