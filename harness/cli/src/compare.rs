@@ -83,7 +83,7 @@ fn overridden_keys() -> Vec<Key> {
     mut_args(hide_defaults(overridden_keys())),
     mut_args(list_only(&[
         Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Topology, Key::Latency,
-        Key::Loss, Key::Nemesis, Key::Seed,
+        Key::Loss, Key::Nemesis, Key::Faults, Key::Seed,
     ])),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
     mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),

@@ -153,8 +153,6 @@ fn strategies(harness: &Harness) -> String {
         }
         describe(entry, &mut out);
     }
-    out.push('\n');
-    out.push_str(&crate::flags::hierarchy_help());
 
     let program = harness.program_name();
     let _ = write!(

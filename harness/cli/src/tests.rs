@@ -514,6 +514,9 @@ fn long_help_has_every_option_in_groups() {
     for long in visible.filter_map(clap::Arg::get_long) {
         assert!(help.contains(&format!(" --{long}")), "{long} is missing");
     }
+    for long in ["priorities", "sensitivities", "team-size", "branching"] {
+        assert!(help.contains(&format!(" --{long} <")), "{long} is missing");
+    }
 }
 
 /// Describes the value of every option that has a fixed default.

@@ -15,15 +15,6 @@ pub(crate) const OUTPUT: &str = "Output";
 pub(crate) const SWEEPS: &str = "Multiple runs";
 const LIMITS: &str = "Limits";
 
-/// The options that serve only hierarchical strategies. `swelkie list strategies` shows them, and
-/// `--help` does not.
-const HIERARCHY_OPTIONS: [Key; 4] = [
-    Key::Priorities,
-    Key::Sensitivities,
-    Key::TeamSize,
-    Key::Branching,
-];
-
 /// The place of a flag in the help.
 struct Help {
     heading: &'static str,
@@ -163,7 +154,6 @@ pub(super) fn describe(flag: Arg, key: Key) -> Arg {
     let flag = flag
         .help(text)
         .help_heading(help.heading)
-        .hide(HIERARCHY_OPTIONS.contains(&key))
         .hide_short_help(!help.is_common);
 
     match help.value_name {
@@ -177,17 +167,6 @@ pub(super) fn describe(flag: Arg, key: Key) -> Arg {
             .allow_negative_numbers(help.is_numeric),
         None => flag,
     }
-}
-
-/// Returns the help of the options that serve only hierarchical strategies.
-pub(crate) fn hierarchy_help() -> String {
-    let mut text =
-        "Options of `test` for values with priorities or limited audiences (leader):\n".to_owned();
-    for key in HIERARCHY_OPTIONS {
-        let value = help(key).value_name.unwrap_or_default();
-        text += &format!("  {key} <{value}>\n      {}\n", key.help());
-    }
-    text
 }
 
 /// Returns a function that removes `[default: …]` from the help of the options with these `keys`,

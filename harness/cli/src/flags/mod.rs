@@ -17,7 +17,7 @@ use swelkie::{Registry, RunSpec, names};
 use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Key, Shorthand};
 
-pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
+pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, list_only};
 pub(crate) use misread::{
     explain_unknown_argument, passed_to_nodes, reject_dashes, stray_word_help,
 };
