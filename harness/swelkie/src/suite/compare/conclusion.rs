@@ -27,6 +27,10 @@ const SUGGESTED_RUNS: u64 = 10;
 /// halve the width of a confidence interval.
 const MORE_RUNS: u64 = 4;
 
+/// Contenders without a clear winner are called close if their figures are within this factor.
+/// Otherwise, it is the number of runs that leaves the winner open.
+const CLOSE_FACTOR: f64 = 1.1;
+
 /// The strategy that the conclusion recommends trying first. The user guide recommends the same
 /// one. It applies to a survey, which is the comparison of all strategies that `--all` asks for.
 const FIRST_CHOICE: &str = "flood-retry";
@@ -68,7 +72,7 @@ impl Ranking<'_> {
         } else {
             writer
                 .has_ties
-                .then(|| format!("{more} to tell close contenders apart"))
+                .then(|| format!("{more} to tell the contenders apart"))
         };
         Conclusion { sentences, advice }
     }
@@ -87,7 +91,7 @@ enum Shortfall {
 /// Writes the sentences of a [`Conclusion`].
 struct Writer<'a> {
     ranking: &'a Ranking<'a>,
-    /// `true` if some contenders were too close to tell apart.
+    /// `true` if some contenders could not be told apart.
     has_ties: bool,
 }
 
@@ -171,6 +175,8 @@ impl Writer<'_> {
 
         let mut clauses = Vec::new();
         let mut tied = Vec::new();
+        let mut open = Vec::new();
+        let mut doubts = Vec::new();
         let mut previous = None;
         for (metric, leaders) in metrics.into_iter().zip(&leaders) {
             match leaders[..] {
@@ -184,6 +190,17 @@ impl Writer<'_> {
                         format!("{} {predicate}", self.names(leaders))
                     });
                 }
+                _ if !are_close(leaders, metric, self.ranking.source) => {
+                    if leaders.len() == nodes.len() {
+                        open.push(metric.noun());
+                    } else {
+                        doubts.push(format!(
+                            "there are too few runs to tell which of {} leads in {}",
+                            self.names(leaders),
+                            metric.noun()
+                        ));
+                    }
+                }
                 _ if leaders.len() == nodes.len() => tied.push(metric.noun()),
                 _ => clauses.push(format!(
                     "{} share the lead in {}",
@@ -193,16 +210,36 @@ impl Writer<'_> {
             }
         }
 
-        let tie = format!("too close to rank by {}", tied.join(" or "));
+        // Say "all 3" if the sentence also names some of the contenders.
+        let (subject, object) = if nodes.len() == 2 || (clauses.is_empty() && doubts.is_empty()) {
+            ("they".to_owned(), "them".to_owned())
+        } else {
+            (
+                format!("all {}", nodes.len()),
+                format!("all {}", nodes.len()),
+            )
+        };
+        if !tied.is_empty() {
+            let metrics = tied.join(" or ");
+            doubts.push(format!("{subject} are too close to rank by {metrics}"));
+        }
+        if !open.is_empty() {
+            let metrics = open.join(" or ");
+            doubts.push(format!(
+                "there are too few runs to rank {object} by {metrics}"
+            ));
+        }
+
         let clauses = clauses.join(", and ");
-        match (clauses.is_empty(), tied.is_empty()) {
+        let mut doubts = doubts.join(", and ");
+        match (clauses.is_empty(), doubts.is_empty()) {
             (true, true) => None,
-            (true, false) => Some(format!("They are {tie}.")),
+            (true, false) => {
+                doubts[..1].make_ascii_uppercase();
+                Some(doubts + ".")
+            }
             (false, true) => Some(format!("{among}{clauses}.")),
-            (false, false) => Some(match nodes.len() {
-                2 => format!("{among}{clauses}, but they are {tie}."),
-                count => format!("{among}{clauses}, but all {count} are {tie}."),
-            }),
+            (false, false) => Some(format!("{among}{clauses}, but {doubts}.")),
         }
     }
 
@@ -348,7 +385,11 @@ impl Writer<'_> {
             if leaders.len() > 1 {
                 self.has_ties = true;
                 let others = counted(leaders.len() as u64 - 1, "other", "others");
-                figures += &format!("; {others} too close to call");
+                figures += &if are_close(&leaders, metric, source) {
+                    format!("; {others} too close to call")
+                } else {
+                    format!("; too few runs to rule out {others}")
+                };
             }
             sentences.push(format!(
                 "If it {problem}, try {}, which tolerates the same ({figures}).",
@@ -371,7 +412,7 @@ impl RankingMetric {
     }
 }
 
-/// Returns the node with the lowest `metric`, followed by the nodes that are too close to tell
+/// Returns the node with the lowest `metric`, followed by the nodes that the runs do not tell
 /// apart from it. The result is empty if the lowest value is unknown, or if fewer than two nodes
 /// were measured.
 fn leaders<'a>(
@@ -398,6 +439,15 @@ fn leaders<'a>(
     nodes
         .filter(|node| !is_lower(best, node, metric, source))
         .collect()
+}
+
+/// Returns `true` if all `nodes` have about the same figure for `metric`.
+fn are_close(nodes: &[&TestResults], metric: RankingMetric, source: LatencySource) -> bool {
+    let figures = nodes
+        .iter()
+        .filter_map(|node| Some(measure(node, metric, source)?.median));
+    let range = figures.minmax().into_option();
+    range.is_none_or(|(lowest, highest)| highest <= CLOSE_FACTOR * lowest)
 }
 
 /// Formats the range of `figures`, as in `3 to 5`. Returns `None` if any of them is unknown.
