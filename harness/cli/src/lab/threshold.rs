@@ -16,6 +16,7 @@ use swelkie_spec::Key;
 
 use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, curves, execute};
+use crate::environment;
 use crate::error::{bail_usage, usage_error};
 
 /// The text at the end of `swelkie lab threshold --help`.
@@ -191,7 +192,7 @@ impl ThresholdArguments {
                 .map_err(|error| usage_error(anyhow!("{}: {error}", Key::Recovery)))?;
         }
         let wait = spec.recovery().timeout;
-        let program = NodeProgram::new(spec, vary, self.rate, harness)?;
+        let program = NodeProgram::new(spec.clone(), vary, self.rate, harness)?;
 
         let strategy = with_parameter(
             SAMPLING_SPEC,
@@ -228,6 +229,9 @@ impl ThresholdArguments {
             trials: self.trials,
             sampling,
         });
+        if !flags.common.quiet {
+            environment::note_shim([&spec]);
+        }
         curves::run(
             questions.map(Curve::new).collect(),
             &program,

@@ -429,6 +429,12 @@ fn commands_with_several_runs_name_a_shim_once() {
         (format!("compare {node}"), 1),
         (format!("test -w broadcast --stress-count 2 {node}"), 1),
         (format!("test -w broadcast {node}"), 0),
+        ("shrink --budget 1".to_owned(), 1),
+        (format!("hunt -w echo --fail-fast --budget 1 {node}"), 1),
+        (
+            "lab threshold --bin shims/node --vary k=1..2 --n 2 --target 50% -- {k}".to_owned(),
+            1,
+        ),
     ] {
         let run = project.run(&command);
         let notes = run.stderr.matches("version manager's shim").count();
