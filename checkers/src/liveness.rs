@@ -26,6 +26,9 @@ const MIN_TIMEOUTS: Nanos = 2;
 /// The number of characters that are shown of the text of an error.
 const ERROR_CHARS: usize = 200;
 
+/// A function that returns the type of the message with which a client starts an operation.
+type RequestType = fn(&Operation) -> &'static str;
+
 /// The outcome of the last requests to one node.
 #[derive(Clone, Default)]
 struct LastRequests {
@@ -150,16 +153,22 @@ fn last_requests(history: &History) -> Vec<LastRequests> {
 
 /// Adds an anomaly for each checked node that stopped responding.
 pub(crate) fn check(history: &History, verdict: &mut Verdict) {
-    check_nodes(history, verdict, |node, last| {
+    check_requests(history, verdict, |operation| operation.f);
+}
+
+/// Like [`check`], for a workload whose requests are not all named after their operations.
+pub(crate) fn check_requests(history: &History, verdict: &mut Verdict, request_type: RequestType) {
+    check_nodes(history, verdict, request_type, |node, last| {
         let is_suspect = !last.unanswered.is_empty();
-        is_suspect.then(|| unresponsive(history, node, last))
+        is_suspect.then(|| unresponsive(history, node, last, request_type))
     });
 }
 
 /// Like [`check`], but adds `no-final-read` (unknown) for each other checked node without a
 /// successful final read.
 pub(crate) fn check_with_final_reads(history: &History, verdict: &mut Verdict) {
-    check_nodes(history, verdict, |node, last| {
+    let request_type: RequestType = |operation| operation.f;
+    check_nodes(history, verdict, request_type, |node, last| {
         Some(no_final_read(history, node, last))
     });
 
@@ -175,6 +184,7 @@ pub(crate) fn check_with_final_reads(history: &History, verdict: &mut Verdict) {
 fn check_nodes(
     history: &History,
     verdict: &mut Verdict,
+    request_type: RequestType,
     describe_doubt: impl Fn(usize, &LastRequests) -> Option<Anomaly>,
 ) {
     let nodes = last_requests(history);
@@ -185,7 +195,10 @@ fn check_nodes(
         }
 
         let (validity, mut anomaly) = if is_unresponsive(history, &last.unanswered) {
-            (Validity::Invalid, unresponsive(history, node, last))
+            (
+                Validity::Invalid,
+                unresponsive(history, node, last, request_type),
+            )
         } else if let Some(doubt) = describe_doubt(node, last) {
             (Validity::Unknown, doubt)
         } else {
@@ -273,7 +286,7 @@ fn duration(operation: &Operation) -> Option<Nanos> {
 }
 
 /// Describes since when `node` has been silent, as a verb phrase that follows the node's name.
-fn describe_silence(history: &History, node: usize) -> String {
+fn describe_silence(history: &History, node: usize, request_type: RequestType) -> String {
     let Some(operation) = last_reply(history, node) else {
         return "never answered an operation in time".to_owned();
     };
@@ -287,7 +300,7 @@ fn describe_silence(history: &History, node: usize) -> String {
     };
     format!(
         "stopped answering after its {reply} to `{}`{}",
-        short(operation.f),
+        short(request_type(operation)),
         history.when("at", completed),
     )
 }
@@ -297,7 +310,11 @@ fn describe_silence(history: &History, node: usize) -> String {
 ///
 /// For example, a node may be stuck on reads from early on. It seems to fall silent only at the end
 /// of the run, when it gets nothing but reads, and the sentence points to the real start.
-fn describe_earlier_timeouts(history: &History, first: usize) -> Option<String> {
+fn describe_earlier_timeouts(
+    history: &History,
+    first: usize,
+    request_type: RequestType,
+) -> Option<String> {
     let request = &history.operations[first];
     let reply = last_reply(history, request.node)?;
     let earlier: Vec<&Operation> = history.operations[..first]
@@ -312,12 +329,17 @@ fn describe_earlier_timeouts(history: &History, first: usize) -> Option<String> 
     }
     Some(format!(
         ". Its `{}` requests had already been timing out{}, while it still answered others",
-        short(request.f),
+        short(request_type(request)),
         history.when("since", earlier.last()?.invoked),
     ))
 }
 
-fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly {
+fn unresponsive(
+    history: &History,
+    node: usize,
+    last: &LastRequests,
+    request_type: RequestType,
+) -> Anomaly {
     let first = last.first_unanswered.unwrap_or(last.unanswered[0]);
     // The silence may have begun earlier, with a request that was invoked at the same instant as
     // the last answered one.
@@ -333,11 +355,11 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
     let mut text = format!(
         "{} {}; the first request that it left unanswered was `{}`{}",
         history.nodes[node].name,
-        describe_silence(history, node),
-        short(request.f),
+        describe_silence(history, node, request_type),
+        short(request_type(request)),
         history.when("at", request.invoked),
     );
-    text.extend(describe_earlier_timeouts(history, first));
+    text.extend(describe_earlier_timeouts(history, first, request_type));
     if !is_unresponsive(history, &last.unanswered) {
         text +=
             ". The run ended too soon to tell whether the node has hung; increase the time limit";
@@ -453,7 +475,7 @@ mod tests {
             }
             let mut history = builder.build();
             history.nodes[0].last_served = ms(last_served);
-            describe_silence(&history, 0)
+            describe_silence(&history, 0, |operation| operation.f)
         };
 
         // The node came up at the instant of a request that timed out.

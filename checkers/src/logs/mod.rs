@@ -33,7 +33,7 @@ mod replicas;
 mod tests;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Nanos};
+use crate::history::{History, Nanos, Operation};
 use crate::liveness;
 use crate::verdict::Verdict;
 use checker::Analysis;
@@ -63,8 +63,17 @@ pub fn check(history: &History) -> Verdict {
         .count("kafka.unseen", all_lags.len() - lags.len());
     verdict.metrics.quantiles("kafka.lag", lags);
 
-    liveness::check(history, &mut verdict);
+    liveness::check_requests(history, &mut verdict, request_type);
     verdict
+}
+
+/// Returns the type of the message with which a client starts `operation`.
+#[must_use]
+pub fn request_type(operation: &Operation) -> &'static str {
+    match operation.f {
+        "assign" => "list_committed_offsets",
+        other => other,
+    }
 }
 
 /// Returns the operation index of each acknowledged send, with the time from its acknowledgment to

@@ -653,15 +653,11 @@ impl Workload for Kafka {
     }
 
     fn requests(&self, operation: &Operation) -> Requests {
-        let mut requests = Requests::single(operation);
-        match operation.f {
-            ASSIGN => requests.main = LIST_COMMITTED_OFFSETS,
-            POLL if !polled_offsets(&operation.output).is_empty() => {
-                requests.follow_up = Some(COMMIT_OFFSETS);
-            }
-            _ => {}
+        let has_commit = operation.f == POLL && !polled_offsets(&operation.output).is_empty();
+        Requests {
+            main: logs::request_type(operation),
+            follow_up: has_commit.then_some(COMMIT_OFFSETS),
         }
-        requests
     }
 
     fn check(&self, history: &History) -> Verdict {

@@ -4,7 +4,6 @@
 //! also has no final read.
 
 use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Operation, Outcome, ViolationKind};
-use swelkie_protocol::text::short;
 use swelkie_store::report::{Cause, Reason};
 
 use super::{Records, positions};
@@ -54,9 +53,8 @@ pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Reco
             continue;
         };
 
-        let text = format!("no {} succeeded; {}", short(f), example.description);
         let mut cause = Cause::unexplained(AnomalyKind::NeverSucceeded, 1, vec![index])
-            .explained_by(Reason::MalformedReply, text);
+            .explained_by(Reason::MalformedReply, example.description.clone());
         let symptoms = positions(anomalies, |other| {
             other.kind == AnomalyKind::NoFinalRead && malformed_kind(other) == Some(f)
         });

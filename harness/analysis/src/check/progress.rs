@@ -291,7 +291,7 @@ impl<'a> Stall<'a> {
         let completed = operation.completed.unwrap_or(operation.invoked);
         let request = match self.stalled_probe(operation) {
             Some(probe) => probe.request(operation, &*self.run.workload),
-            None => operation.f,
+            None => self.run.workload.requests(operation).main,
         };
         format!(
             "last success: {request} on {} at {} (operation {index})",

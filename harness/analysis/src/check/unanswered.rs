@@ -390,7 +390,7 @@ fn describe_rejected(run: &FinishedRun, rejected: &Rejected) -> String {
         "{} replied to `{}` requests with errors and never served one, although no message was \
          lost.\nThe request that c{} sent at {} failed with `{}`",
         run.nodes[example.node],
-        short(example.f),
+        short(run.workload.requests(example).main),
         example.client,
         Time(example.invoked),
         short(rejected.error.as_str()),

@@ -74,6 +74,9 @@ def handle(body, client):
         return {"type": "commit_ok" if behavior == "misnames-commit" else "commit_offsets_ok"}
     if kind == "list_committed_offsets":
         listings += 1
+        if behavior == "hangs-on-list":
+            sys.stdin.read()
+            sys.exit()
         if behavior == "never-lists" or (behavior == "rarely-lists" and listings % 3):
             return {"type": "error", "code": 20}
         offsets = {k: committed[k] + (behavior == "reports-next") for k in body["keys"] if k in committed}

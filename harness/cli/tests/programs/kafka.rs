@@ -198,6 +198,17 @@ fn malformed_commit_reply_fails_strict() {
     assert!(text.contains("replied to commit_offsets with"), "{text}");
 }
 
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn hang_names_the_request_that_the_node_received() {
+    let report = run("hangs-on-list", false).report();
+    let text = &report.anomalies[0].text;
+    assert!(
+        text.contains("unanswered was `list_committed_offsets`"),
+        "{text}"
+    );
+}
+
 /// Simulates `late_log.py` with about 50 logs, and a recovery that is shorter than reading them.
 fn read_late_log(behavior: &str) -> Report {
     let run = Run::script("kafka", "late_log.py", &[behavior]).nodes(1);
