@@ -589,14 +589,14 @@ fn verdict_is_independent_of_retention() {
 
 #[test]
 fn added_tests_show_each_defect_of_the_node_once() {
-    // The tokens circulate forever, and the option has no effect.
+    // The values bounce back and forth forever, and the option has no effect.
     let test = |name: &str, is_added: bool| {
-        let mut spec = RunSpec::builder("echo")
-            .builtin("circulate:window=1")
+        let mut spec = RunSpec::builder("broadcast")
+            .builtin("flood-forever")
             .build();
         spec.sim = Some(true);
         spec.no_store = Some(true);
-        spec.node_count = Some(1);
+        spec.node_count = Some(2);
         spec.time_limit = Some(Duration::from_millis(300));
         spec.rate = Some(swelkie_engine::Rate::PerSecond(50.0));
         spec.latency = Some(Duration::from_micros(200));
@@ -615,7 +615,7 @@ fn added_tests_show_each_defect_of_the_node_once() {
 
     let only_added = warnings_of(&[test("first", true), test("second", true)]);
     assert_eq!(only_added.len(), 1, "{only_added:?}");
-    assert!(only_added[0].starts_with("first: n0 received"));
+    assert!(only_added[0].contains("in the last second of the run"));
 
     let with_original = warnings_of(&[test("added", true), test("original", false)]);
     assert_eq!(with_original.len(), 2, "{with_original:?}");

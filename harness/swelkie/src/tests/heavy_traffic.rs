@@ -178,7 +178,6 @@ fn endless_gossip_gets_a_warning() {
         ("broadcast", Gossip::Forever, millis(5)),
         ("broadcast", Gossip::WholeSet, millis(5)),
         ("broadcast", Gossip::Polite, millis(5)),
-        ("echo", Gossip::Forever, millis(1)),
     ]
     .map(|(workload, gossip, latency)| {
         let warnings = warnings(&run(workload, gossip, latency));
@@ -186,6 +185,11 @@ fn endless_gossip_gets_a_warning() {
         warnings[0].text.clone()
     });
     insta::assert_snapshot!(texts.join("\n\n"));
+}
+
+#[test]
+fn workload_that_ends_right_after_its_faults_gets_no_warning() {
+    assert_eq!(warnings(&run("echo", Gossip::Forever, millis(1))), []);
 }
 
 #[test]
@@ -231,8 +235,8 @@ fn messages_to_a_node_that_is_down_get_no_warning() {
 fn heavy_traffic_is_the_first_warning() {
     // The workload has no keys, which gives a warning before the run starts.
     let report = report(
-        "workload = 'echo'
-         builtin = 'circulate:window=1'
+        "workload = 'broadcast'
+         builtin = 'flood-forever'
          node-count = 2
          time-limit = 1
          latency = '1ms'
