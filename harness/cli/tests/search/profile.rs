@@ -1,5 +1,6 @@
 //! Tests of what `swelkie hunt` measures about a node, which it logs before it draws any run.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use regex_lite::Regex;
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::common::project::Project;
 use crate::common::{command, example, quote, split_words};
 
 /// The line in which a hunt has logged its profile.
@@ -138,6 +140,29 @@ fn profile_includes_the_delays_of_the_users_schedule_but_not_its_faults() {
         profile.duration("recovery_time") >= millis(300),
         "{profile:?}"
     );
+}
+
+#[test]
+#[ignore = "slow"]
+fn failover_is_measured_with_any_outage_that_the_user_allows() {
+    for kind in ["partition", "loss", "one-way", "hold", "kill", "stop"] {
+        let profile = Profile::measure(&format!("-w lin-kv --builtin raft --nemesis {kind}"));
+        assert_eq!(profile.field("has_failover"), "true", "{kind}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn hunt_injects_only_the_kinds_of_fault_that_the_user_allows() {
+    let started = Regex::new(r#"summary="([a-z-]+) "#).unwrap();
+    for kind in ["pause", "partition", "loss", "kill", "restart", "slow"] {
+        let hunt = Project::new().run(&format!(
+            "hunt -v -w broadcast --builtin flood-retry --nemesis {kind} --stress-count 1 --seed 1"
+        ));
+        let faults = started.captures_iter(&hunt.stderr);
+        let kinds = BTreeSet::from_iter(faults.map(|fault| fault[1].to_owned()));
+        assert_eq!(Vec::from_iter(kinds), [kind]);
+    }
 }
 
 #[test]

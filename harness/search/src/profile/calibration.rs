@@ -2,7 +2,7 @@
 //!
 //! These tests have to guess how long to wait, so a correct node may fail them, and we do not
 //! report their verdicts. If one of them finds a safety violation, the hunt repeats it as a normal
-//! test.
+//! test. Like the rest of the hunt, they have only the kinds of fault that `--nemesis` allows.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,9 +13,9 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use swelkie_engine::{EventCount, Rate};
 use swelkie_faults::FaultKind;
-use swelkie_faults::format::{FaultTable, Selection};
+use swelkie_faults::format::{FaultTable, NameList, Selection};
 use swelkie_protocol::Time;
-use swelkie_protocol::units::HumanDuration;
+use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_spec::{Concurrency, Keep, RunSpec, UsageError};
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
@@ -42,6 +42,26 @@ const RETRY_PAUSE_FACTOR: u32 = 8;
 /// A simulation of the user's programs counts as expensive if it has at least this many events.
 /// Calibration then leaves out some of its runs.
 const EXPENSIVE_EVENTS: u64 = 20_000;
+
+/// The kinds of fault that can separate a node from its peers for a while, best first.
+const OUTAGES: [FaultKind; 9] = [
+    FaultKind::Partition,
+    FaultKind::Loss,
+    FaultKind::OneWay,
+    FaultKind::Hold,
+    FaultKind::Pause,
+    FaultKind::Kill,
+    FaultKind::Stop,
+    FaultKind::Power,
+    FaultKind::Restart,
+];
+/// The kinds of fault after which a node starts again, best first.
+const RESTARTS: [FaultKind; 4] = [
+    FaultKind::Restart,
+    FaultKind::Kill,
+    FaultKind::Stop,
+    FaultKind::Power,
+];
 
 /// The largest number of nodes that are paused in turn.
 const MAX_PAUSED_NODES: usize = 5;
@@ -135,6 +155,8 @@ struct Records {
 
 /// The pause of one node. Times count from the start of operations.
 struct Pause {
+    /// The fault that takes the node away, which is another kind if the user allows no pauses.
+    kind: FaultKind,
     node: String,
     start: Duration,
     length: Duration,
@@ -254,6 +276,13 @@ impl<'a> Calibration<'a> {
         self.fault_free.simulates_programs() && events >= EXPENSIVE_EVENTS
     }
 
+    /// Returns the first of `kinds` that the user allows.
+    fn first_allowed(&self, kinds: &[FaultKind]) -> Option<FaultKind> {
+        let named = self.given.nemesis.as_ref();
+        let mut kinds = kinds.iter().copied();
+        kinds.find(|kind| named.is_none_or(|named| named.contains(kind)))
+    }
+
     /// Measures failover by pausing each node in turn for the `expected` failover time. If the
     /// cluster does not fail over during some pause, a second run pauses only that node, for much
     /// longer.
@@ -262,13 +291,19 @@ impl<'a> Calibration<'a> {
     /// later outages may be aftereffects of the first. For example, Redis Sentinel takes no part in
     /// a failover for 30 s after it was paused.
     ///
-    /// We use pauses because a partition would still let a node renew its lease with a service, and
-    /// a kill would erase the state of a node that stores nothing.
+    /// We prefer pauses because a partition would still let a node renew its lease with a service,
+    /// and a kill would erase the state of a node that stores nothing. If the user allows no pauses,
+    /// one of the other [`OUTAGES`] takes their place.
     pub(super) fn run_pauses(
         &mut self,
         baseline: &Baseline,
         expected: Duration,
     ) -> Result<PauseResults, RunError> {
+        let pause = self.first_allowed(&[FaultKind::Pause]);
+        let Some(kind) = pause.or(self.first_allowed(&OUTAGES)) else {
+            return Ok(PauseResults::default());
+        };
+
         let mut lengths = vec![expected];
         if self.fault_free.sim() && !baseline.response_times.is_empty() {
             lengths.push(expected * RETRY_PAUSE_FACTOR);
@@ -286,7 +321,7 @@ impl<'a> Calibration<'a> {
         let mut pause_results = PauseResults::default();
         let mut outages = Vec::new();
         for length in lengths.dedup().filter(|length| !length.is_zero()) {
-            let pauses = plan_pauses(nodes, baseline.startup_time, length);
+            let pauses = plan_pauses(kind, nodes, baseline.startup_time, length);
             let records = self.run(&self.pausing_spec(&pauses))?;
             let first_fault = records.operations_start + pauses[0].start;
             pause_results
@@ -307,7 +342,7 @@ impl<'a> Calibration<'a> {
             let Some(node) = first_missed else {
                 if outages.is_empty() {
                     let brief = expected.min(limit).mul_f64(BRIEF_PAUSE_SHARE);
-                    outages = self.run_brief_pauses(baseline, brief)?;
+                    outages = self.run_brief_pauses(kind, baseline, brief)?;
                 }
                 pause_results.failover = typical_outage(&outages, baseline);
                 break;
@@ -330,6 +365,7 @@ impl<'a> Calibration<'a> {
     /// do not order their operations.
     fn run_brief_pauses(
         &mut self,
+        kind: FaultKind,
         baseline: &Baseline,
         length: Duration,
     ) -> Result<Vec<Duration>, RunError> {
@@ -350,7 +386,7 @@ impl<'a> Calibration<'a> {
         for length in [length, length * RETRY_BRIEF_PAUSE_FACTOR] {
             let mut has_lasting_outage = false;
             for nodes in nodes.chunks(nodes_per_run) {
-                let pauses = plan_pauses(nodes.to_vec(), baseline.startup_time, length);
+                let pauses = plan_pauses(kind, nodes.to_vec(), baseline.startup_time, length);
                 let mut spec = self.pausing_spec(&pauses);
                 // Add clients, because an outage holds up more of them at this rate.
                 if self.given.concurrency.is_none() && self.given.client.is_none() {
@@ -380,21 +416,21 @@ impl<'a> Calibration<'a> {
         Ok(Vec::new())
     }
 
-    /// Returns a run that has the `pauses`, followed by a restart of the last node. The restart
-    /// reveals the types of message that a node sends when it recovers.
+    /// Returns a run that has the `pauses`, followed by a restart of the last node if the user allows
+    /// one. The restart reveals the types of message that a node sends when it recovers.
     fn pausing_spec(&self, pauses: &[Pause]) -> RunSpec {
         let mut faults = Vec::new();
         for pause in pauses {
-            let targets = Selection::targets([pause.node.as_str()]);
-            let mut fault = FaultTable::new(FaultKind::Pause, pause.start, targets);
-            fault.duration = Some(HumanDuration(pause.length).into());
-            faults.push(fault);
+            let length = Some(pause.length);
+            faults.push(outage_of(&pause.node, pause.kind, pause.start, length));
         }
 
         let last = pauses.last().expect("a cluster has a node");
         let restart_time = last.start + last.length + last.length / 8;
-        let targets = Selection::targets([last.node.as_str()]);
-        faults.push(FaultTable::new(FaultKind::Restart, restart_time, targets));
+        if let Some(kind) = self.first_allowed(&RESTARTS) {
+            let downtime = Some(last.length / 32);
+            faults.push(outage_of(&last.node, kind, restart_time, downtime));
+        }
 
         RunSpec {
             faults: self.delays.schedule(faults),
@@ -407,11 +443,11 @@ impl<'a> Calibration<'a> {
     }
 
     /// Measures how long the cluster takes to recover. One node is isolated while the clients are
-    /// active. The result is the time from the end of that partition until the final reads agree.
+    /// active. The result is the time from the end of that outage until the final reads agree.
     ///
-    /// Returns zero if the workload has no final reads, or if the nodes do not agree before the run
-    /// ends. The measurement is also skipped if runs are expensive and the workload orders its
-    /// operations, because such nodes have little to catch up on.
+    /// Returns zero if the workload has no final reads, if the user allows no outage, or if the
+    /// nodes do not agree before the run ends. The measurement is also skipped if runs are expensive
+    /// and the workload orders its operations, because such nodes have little to catch up on.
     pub(super) fn measure_recovery(&mut self, profile: &Profile) -> Result<Duration, RunError> {
         let mut spec = self.fault_free.clone();
         let is_ordered = spec.workload_properties().search.orders_operations;
@@ -419,10 +455,13 @@ impl<'a> Calibration<'a> {
             return Ok(Duration::ZERO);
         }
 
-        let targets = Selection::targets("one");
-        let partition = FaultTable::new(FaultKind::Partition, profile.startup_time, targets);
+        let Some(kind) = self.first_allowed(&OUTAGES) else {
+            return Ok(Duration::ZERO);
+        };
+
+        let outage = outage_of("one", kind, profile.startup_time, None);
         let time_limit = profile.startup_time + spec.time_limit() / RECOVERY_RUN_TIME_DIVISOR;
-        spec.faults = self.delays.schedule(vec![partition]);
+        spec.faults = self.delays.schedule(vec![outage]);
         spec.time_limit = Some(time_limit);
 
         // Turn off `--recovery-fixed`. A fixed recovery phase reads only at its end, so it would
@@ -475,17 +514,15 @@ impl<'a> Calibration<'a> {
         rules
     }
 
-    /// Remembers the first run that violates safety with faults that the user allows, so that the
-    /// hunt can repeat it as a normal test.
+    /// Remembers the first run that violates safety, so that the hunt can repeat it as a normal test.
+    /// A run does not count if it lacks the faults of the user's schedule.
     fn record(&mut self, spec: &RunSpec, report: &Report) {
-        let kinds = report.faults.iter().map(|fault| fault.scope.action);
-        let kinds = kinds.unique().collect_vec();
-        let named = self.given.nemesis.as_ref();
-        let is_allowed = self.given.faults.is_none()
-            && named.is_none_or(|named| kinds.iter().all(|kind| named.contains(kind)));
-        if self.failed_run.is_none() && is_allowed && violates_safety(report) {
-            let spec = spec.clone();
-            self.failed_run = Some(FailedRun { spec, kinds });
+        if self.failed_run.is_none() && self.given.faults.is_none() && violates_safety(report) {
+            let kinds = report.faults.iter().map(|fault| fault.scope.action);
+            self.failed_run = Some(FailedRun {
+                spec: spec.clone(),
+                kinds: kinds.unique().collect(),
+            });
         }
     }
 
@@ -610,12 +647,35 @@ impl Records {
     }
 }
 
+/// Returns a fault of this `kind` that separates the `target` from its peers. Without a `length`, it
+/// lasts until the final heal.
+fn outage_of(target: &str, kind: FaultKind, at: Duration, length: Option<Duration>) -> FaultTable {
+    let selection = match kind {
+        FaultKind::OneWay => Selection::FromTo(Some(NameList::from(target).into()), None),
+        _ => Selection::targets(target),
+    };
+    let mut fault = FaultTable::new(kind, at, selection);
+    if kind == FaultKind::Loss {
+        fault.probability = Some(Percentage(1.0));
+    }
+    if !kind.is_instantaneous() {
+        fault.duration = length.map(|length| HumanDuration(length).into());
+    }
+    fault
+}
+
 /// Returns a pause of the given `length` for each of the `nodes`, with time to catch up in between.
-fn plan_pauses(nodes: Vec<String>, startup_time: Duration, length: Duration) -> Vec<Pause> {
+fn plan_pauses(
+    kind: FaultKind,
+    nodes: Vec<String>,
+    startup_time: Duration,
+    length: Duration,
+) -> Vec<Pause> {
     let mut pauses = Vec::new();
     let mut start = startup_time + length / 4;
     for node in nodes {
         pauses.push(Pause {
+            kind,
             node,
             start,
             length,

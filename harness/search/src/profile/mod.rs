@@ -84,7 +84,7 @@ pub(super) struct Profile {
     pub rejects_requests: bool,
     /// `true` if messages grow with the number of operations, so that a run's cost is quadratic.
     pub has_growing_messages: bool,
-    /// The time that the nodes took to agree after a partition that lasted for
+    /// The time that the nodes took to agree after an outage that lasted for
     /// [`BACKLOG_OPERATIONS`] operations, or zero if they did not agree or it was not measured.
     /// This reveals slow retries and small batches.
     pub recovery_time: Duration,
@@ -114,7 +114,7 @@ pub(super) struct Profile {
     pub cost: Cost,
     /// `true` if the run without faults was valid.
     pub is_valid: bool,
-    /// The first calibration run that has violated safety under faults that the user allows.
+    /// The first calibration run that has violated safety.
     pub failed_run: Option<FailedRun>,
 }
 
