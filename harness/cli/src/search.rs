@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use swelkie::Harness;
 use swelkie::search::{Coverage, DEFAULT_RUNS, Event, Observer};
-use swelkie::{Harness, Report};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_report::shell::quote;
@@ -39,7 +39,7 @@ impl Observer for SearchProgress<'_> {
         match event {
             Event::Profiling { recovery_wait } => line.set_status(|| match recovery_wait {
                 Some(wait) => format!(
-                    "profiling; this takes {} if the nodes never recover from a partition (skip with --recovery)",
+                    "profiling; this takes {} if the nodes never recover from an outage (skip with --recovery)",
                     exact_duration(wait)
                 ),
                 None => "profiling".to_owned(),
@@ -54,7 +54,7 @@ impl Observer for SearchProgress<'_> {
             }
             Event::Investigating { cause, report } => {
                 line.info(&format!("shrinking {}; Ctrl-C keeps the smallest run so far", safe(cause)));
-                if let Some(text) = explanation(cause, report) {
+                if let Some(text) = report.example_of(cause) {
                     line.info(&format!("  {}", safe(text)));
                 }
             }
@@ -73,16 +73,6 @@ impl Observer for SearchProgress<'_> {
 
     fn stop(&self) -> Option<i32> {
         self.signals.received()
-    }
-}
-
-/// Returns the first line of what `report` says about the cause with this `key`.
-fn explanation<'a>(key: &str, report: &'a Report) -> Option<&'a str> {
-    let cause = report.causes.iter().find(|cause| cause.key == key)?;
-    let first = report.anomalies.get(*cause.anomalies.first()?)?;
-    match first.omitted {
-        Some(_) => None,
-        None => first.text.lines().next(),
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
-use swelkie::search::{self, SearchOptions, ShrinkError};
+use swelkie::search::{self, SearchOptions, ShrinkError, Shrunk};
 use swelkie::{ExitStatus, Harness, RunError};
 use swelkie_report::summary::safe;
 use swelkie_spec::parse;
@@ -26,8 +26,8 @@ Examples:
 
 Swelkie tries smaller and smaller runs, and keeps the smallest that still fails for the same reason.
 If the run was live, Swelkie first tries to repeat the failure in simulation, which is faster. The
-result is saved as regression.toml in the original run's directory. You can commit that file, and
-run it with `swelkie suite`.
+small run explains the failure. The original run is saved as a test, in the file regression.toml in
+its directory. You can commit that file, and run it with `swelkie suite`.
 
 Exit status: 1 the failure was reproduced, 254 it was not, 255 Swelkie failed, 130 or 143
 interrupted.";
@@ -99,11 +99,8 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
             return Ok(ExitStatus::interrupted(signal));
         }
         Err(ShrinkError::Aborted { error, shrunk }) => {
-            let command = regression_command(harness, &shrunk.regression_test);
-            print(&format!(
-                "{shrunk}\n\nThe smallest run so far: {}\n",
-                safe(&command)
-            ))?;
+            print(&format!("{shrunk}\n\n"))?;
+            print_commands(&shrunk, harness)?;
             return Err(error.into());
         }
         Err(ShrinkError::Run(error)) => return Err(error.into()),
@@ -113,21 +110,39 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
     // cause. For example, the minimized run may lose a value, whereas the original run stopped
     // before that could be detected.
     print(&format!("{}: {shrunk}\n\n", safe(&shrunk.cause)))?;
-    let regression_command = regression_command(harness, &shrunk.regression_test);
     if let Some(status) = signals.exit_status() {
-        print(&format!(
-            "Interrupted. The smallest run so far: {}\n",
-            safe(&regression_command)
-        ))?;
+        print("Interrupted.\n")?;
+        print_commands(&shrunk, harness)?;
         return Ok(status);
     }
 
     // Shrinking discards the files of its trials, so run the result again to store and show it.
     // The regression test is named even if that fails.
-    let status = test::run(&TestArguments::for_spec(shrunk.spec), harness);
-
-    let mut out = terminal::summary_writer(terminal::color_on_stdout());
-    out.fact_unwrapped("regression", &safe(&regression_command));
-    print(&out.into_text())?;
+    let status = test::run(&TestArguments::for_spec(shrunk.spec.clone()), harness);
+    print_regression_command(&shrunk, harness)?;
     Ok(signals.exit_status().unwrap_or(status?))
+}
+
+/// Prints the commands for the smallest run so far, which is not stored, and for the regression test.
+fn print_commands(shrunk: &Shrunk, harness: &Harness) -> Result<()> {
+    // Leave out the first command if its files cannot be stored. A full disk may be the very reason
+    // why shrinking has stopped.
+    if let Ok(command) = shrunk.save_command(harness) {
+        print_command("reproduce", &command)?;
+    }
+    print_regression_command(shrunk, harness)
+}
+
+fn print_regression_command(shrunk: &Shrunk, harness: &Harness) -> Result<()> {
+    print_command(
+        "regression",
+        &regression_command(harness, &shrunk.regression_test),
+    )
+}
+
+fn print_command(label: &str, command: &str) -> Result<()> {
+    let mut out = terminal::summary_writer(terminal::color_on_stdout());
+    out.fact_unwrapped(label, &safe(command));
+    print(&out.into_text())?;
+    Ok(())
 }

@@ -59,8 +59,10 @@ pub trait Runner: Sync {
     fn scratch(&self, spec: &RunSpec) -> io::Result<Scratch>;
 
     /// Returns a suite file that fails as long as a run of `spec` does. `cause` is the key of the
-    /// failure. The paths in the file are relative to `project`.
-    fn regression_test(&self, cause: &str, spec: &RunSpec, project: &Path) -> String;
+    /// failure, and `example` describes it in one line. The paths in the file are relative to
+    /// `project`.
+    fn regression_test(&self, cause: &str, example: &str, spec: &RunSpec, project: &Path)
+    -> String;
 
     /// Returns the shell command that executes the suite in `file`.
     fn suite_command(&self, file: &Path) -> String;

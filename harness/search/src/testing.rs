@@ -97,7 +97,7 @@ impl Runner for Planner {
         unreachable!("the test executes a run")
     }
 
-    fn regression_test(&self, _: &str, _: &RunSpec, _: &Path) -> String {
+    fn regression_test(&self, _: &str, _: &str, _: &RunSpec, _: &Path) -> String {
         unreachable!("the test has a finding")
     }
 

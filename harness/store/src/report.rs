@@ -674,6 +674,18 @@ impl Report {
         panic!("{message}");
     }
 
+    /// Returns the first line of the first anomaly of the cause with this `key`, if it lists one.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn example_of(&self, key: &str) -> Option<&str> {
+        let cause = self.causes.iter().find(|cause| cause.matches(key))?;
+        let first = self.anomalies.get(*cause.anomalies.first()?)?;
+        match first.omitted {
+            Some(_) => None,
+            None => first.text.lines().next(),
+        }
+    }
+
     /// Returns the causes that make the run invalid, most important first.
     ///
     /// An invalid run can also have causes that alone would only make it unknown.

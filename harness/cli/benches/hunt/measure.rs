@@ -205,15 +205,22 @@ impl Sandbox {
             thread::sleep(POLL_INTERVAL);
         }
 
-        // An interrupted `shrink` does not store its result as a run, so execute its suite file.
-        let regression_test = run.join("regression.toml");
-        if !regression_test.is_file() {
+        // An interrupted `shrink` does not store its result as a run, so execute the command for it.
+        let stdout = self.read("stdout")?;
+        let Some(reproduce) = stdout
+            .lines()
+            .find_map(|line| line.strip_prefix("reproduce "))
+        else {
             eprintln!("warning: not shrunk: {}", self.read("stderr")?);
             return Ok(run);
-        }
-        let mut command = self.command("suite")?;
-        command.arg(regression_test).arg("--json").status()?;
-        self.printed_path("/tests/0/runs/0/run/directory")
+        };
+        let directory = self.directory.path();
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", reproduce])
+            .current_dir(directory)
+            .output()?;
+        Ok(directory.join("store/latest"))
     }
 }
 

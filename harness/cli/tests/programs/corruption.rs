@@ -275,10 +275,10 @@ fn shrinking_keeps_the_damage_and_removes_other_faults() {
     let mut shrink = program();
     shrink.args(["shrink", "--budget", "10m"]).arg(&run);
     let output = shrink.output().unwrap();
-    let regression = std::fs::read_to_string(run.join("regression.toml"))
-        .unwrap_or_else(|_| panic!("{}", text(&output.stderr)));
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
+    let schedule = std::fs::read_to_string(directory.path().join("latest/faults.toml")).unwrap();
     assert!(
-        regression.contains(&format!("offset = {offset}")) && !regression.contains("pause"),
-        "{regression}"
+        schedule.contains(&format!("offset = {offset}")) && !schedule.contains("pause"),
+        "{schedule}"
     );
 }

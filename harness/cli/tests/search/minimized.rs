@@ -178,9 +178,10 @@ fn result_does_not_depend_on_jobs() {
     let results = [1, 4].map(|jobs| {
         let shrunk = project.run(&format!("shrink {} --jobs {jobs}", quote(&run)));
         let sizes = shrunk.stdout.lines().next().unwrap().to_owned();
+        let schedule = project.read("store/latest/faults.toml");
         (
             sizes,
-            fs::read_to_string(run.join("regression.toml")).unwrap(),
+            swelkie::faults::parse("faults.toml", &schedule).unwrap(),
         )
     });
     assert_eq!(results[0], results[1]);

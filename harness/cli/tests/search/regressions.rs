@@ -43,7 +43,7 @@ fn finding_fails_until_the_node_is_fixed() {
     let periodic = checkout.run("suite tests/retry.toml --builtin g-set");
     assert_eq!(periodic.status, 0, "{periodic}");
 
-    // The repair has renamed the message that was lost, and now the bug returns.
+    // The node now resends so late that the bug is back.
     let relapsed = checkout.run("suite tests/retry.toml --builtin flood-retry:retry=1h");
     assert_eq!(relapsed.status, 1, "{relapsed}");
 }
@@ -340,39 +340,41 @@ for line in sys.stdin:
     );
 }
 
-/// Shrinks a run of `flood` with these `flags` and this `schedule`. Returns its regression test.
-fn regression_test_of(flags: &str, schedule: &str) -> String {
+#[test]
+fn missed_availability_keeps_its_limit_and_a_single_seed() {
     let project = Project::new();
-    project.write("faults.toml", schedule);
-    let shrink = project.run(&format!(
-        "test -w broadcast --builtin flood --sim --seed 1 --time-limit 1 --rate 20 --no-report \
-         --faults faults.toml --shrink {flags}"
-    ));
-    project.read(shrink.fact("regression").rsplit(' ').next().unwrap())
+    project.write("faults.toml", "fault = [{ kind = 'kill', targets = 'n0' }]");
+    let shrink = project.run(
+        "test -w echo --builtin echo --sim --seed 1 --node-count 2 --time-limit 1 --rate 20 \
+         --no-report --faults faults.toml --availability total --shrink",
+    );
+    let test = project.read(shrink.fact("regression").rsplit(' ').next().unwrap());
+    assert!(test.contains("availability = "), "{test}");
+    assert!(test.contains("seeds = [1]\n"), "{test}");
 }
 
 #[test]
-fn smaller_cluster_starts_at_n0_unless_the_user_has_named_the_nodes() {
-    let schedule = "fault = [{ kind = 'partition', between = ['n1', 'n2'] }]";
-    for (flags, expected) in [
-        ("--topology line --node-count 3", "node-count = 2"),
-        (
-            "--topology line --nodes n1,n2,n3",
-            r#"nodes = ["n1", "n2"]"#,
-        ),
-    ] {
-        let test = regression_test_of(flags, schedule);
-        assert!(test.contains(expected), "{test}");
-        assert!(!test.contains("match"), "{test}");
-    }
-}
+#[ignore = "slow"]
+fn hunt_saves_its_run_without_the_duplicates_that_the_failure_does_not_need() {
+    let project = Project::new();
+    project.write(
+        "faults.toml",
+        "fault = [
+            { kind = 'duplicate', probability = '50%' },
+            { kind = 'one-way', from = 'n0', to = 'n1', at = '200ms', for = '500ms' },
+        ]",
+    );
+    let hunt = project.run(
+        "hunt -w broadcast --builtin flood --node-count 2 --time-limit 1 --rate 50 --recovery 1 \
+         --faults faults.toml --nemesis slow --seed 1 --fail-fast",
+    );
+    let file = hunt.fact("regression").rsplit(' ').next().unwrap();
+    let test = project.read(file);
+    assert!(!test.contains("duplicate"), "{test}");
+    assert!(test.contains("from = [\"n0\"]\nto = [\"n1\"]\n"), "{test}");
 
-#[test]
-fn limits_are_left_out_if_the_failure_does_not_need_them() {
-    let flags = "--node-count 2 --assert net.servers.msgs-per-op<100 --availability 0.1";
-    let test = regression_test_of(flags, "fault = [{ kind = 'partition', targets = 'n0' }]");
-    assert!(!test.contains("assert"), "{test}");
-    assert!(!test.contains("availability"), "{test}");
+    let suite = project.run(&format!("suite {file} --fail-fast"));
+    assert_eq!(suite.status, 1, "{suite}");
 }
 
 #[test]
@@ -391,14 +393,6 @@ fn shrunk_fault_does_not_wait_for_an_event_that_cannot_happen() {
     let command = shrink.fact("reproduce");
     let repaired = project.run_printed(&command.replace("broken-forgets-on-kill", "flood-retry"));
     assert_eq!(repaired.status, 0, "{repaired}");
-}
-
-#[test]
-fn fault_is_not_widened_under_a_limit() {
-    let schedule = "fault = [{ kind = 'duplicate', match = { type = 'broadcast' } }]";
-    let test = regression_test_of("--assert net.duplicates<1", schedule);
-    assert!(test.contains(r#"type = "broadcast""#), "{test}");
-    assert!(test.contains("seeds = [1]\n"), "{test}");
 }
 
 #[test]

@@ -189,15 +189,20 @@ fn run_until_machine_fails(directory: &Path, subcommand: &str) -> Output {
     output
 }
 
-/// Asserts that `stdout` names a regression test, which has fewer than four nodes and still fails.
-fn assert_smallest_run_is_saved(directory: &Path, stdout: &str) {
-    let (_, rest) = stdout.split_once(" suite ").expect(stdout);
-    let file = rest.lines().next().unwrap();
-    let run = swelkie(directory, &["suite", file]);
-    assert_eq!(run.status.code(), Some(1), "{}", text(&run.stderr));
+/// Asserts that `stdout` has the commands for a smaller run and for the original one, which fail.
+fn assert_both_runs_are_saved(directory: &Path, stdout: &str) {
+    for (label, is_smaller) in [("reproduce ", true), ("regression ", false)] {
+        let command = stdout
+            .lines()
+            .rev()
+            .find_map(|line| line.strip_prefix(label));
+        let run = swelkie(directory, &printed_arguments(command.expect(stdout)));
+        assert_eq!(run.status.code(), Some(1), "{}", text(&run.stderr));
 
-    let results = std::fs::read(directory.join("store/latest/results.json")).unwrap();
-    assert!(Report::from_json(&results).unwrap().nodes().len() < 4);
+        let results = std::fs::read(directory.join("store/latest/results.json")).unwrap();
+        let nodes = Report::from_json(&results).unwrap().nodes().len();
+        assert_eq!(nodes < 4, is_smaller, "{stdout}");
+    }
 }
 
 #[test]
@@ -206,7 +211,7 @@ fn failure_of_the_machine_ends_shrinking_and_keeps_the_smallest_run() {
     let temp = tempfile::tempdir().unwrap();
     let stdout = text(&run_until_machine_fails(temp.path(), "test --shrink").stdout);
     assert!(stdout.contains("stopped early"), "{stdout}");
-    assert_smallest_run_is_saved(temp.path(), &stdout);
+    assert_both_runs_are_saved(temp.path(), &stdout);
 }
 
 #[test]
@@ -215,7 +220,7 @@ fn failure_of_the_machine_fails_a_hunt_and_keeps_its_finding() {
     let temp = tempfile::tempdir().unwrap();
     let hunt = "hunt --stress-count 1 --budget 10m";
     let stdout = text(&run_until_machine_fails(temp.path(), hunt).stdout);
-    assert_smallest_run_is_saved(temp.path(), &stdout);
+    assert_both_runs_are_saved(temp.path(), &stdout);
 }
 
 #[test]

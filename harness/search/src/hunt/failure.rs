@@ -8,6 +8,7 @@
 //!
 //! An *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -19,6 +20,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Reason, Report};
 
 use super::optional_fault::OptionalFault;
+use crate::shrink::FailingRun;
 
 /// How bad a failure is, from worst to mildest. It follows from the [`Class`] of the failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +59,9 @@ pub(super) struct Failure {
     pub is_loss: bool,
     /// The optional fault without which the run does not have this failure, if any.
     pub optional_fault: Option<OptionalFault>,
+    /// The run without the optional faults that this failure does not need, if it had any.
+    #[serde(skip)]
+    pub control: Option<Arc<FailingRun>>,
     /// `true` for a failure to converge, which a longer recovery might resolve.
     pub may_be_late: bool,
     /// The longer recovery time that did not resolve the failure, if one was tried.
@@ -189,6 +194,7 @@ impl Failure {
             is_explained: false,
             is_loss: AnomalyKind::from(kind).is_loss(),
             optional_fault: None,
+            control: None,
             may_be_late: class == Class::Convergence,
             outlasted_recovery: None,
             class,
@@ -208,6 +214,7 @@ impl Failure {
             is_explained: cause.text.is_some() || cause.is_node_assertion(),
             is_loss: cause.cases.keys().any(AnomalyKind::is_loss),
             optional_fault: None,
+            control: None,
             may_be_late: may_be_late(cause, report),
             outlasted_recovery: None,
             class: class_of(cause, report),

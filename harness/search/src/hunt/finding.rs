@@ -4,6 +4,7 @@
 //! *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ use super::ordering::OrderExperiment;
 use super::reruns::as_judged;
 use crate::observer::{Event, Observer, StopWatcher};
 use crate::runner::{Rules, Runner};
-use crate::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
+use crate::shrink::{FailingRun, Setup, Shrunk, Trials, save_regression_test, shows_cause};
 use crate::swarm::{Stage, Swarm};
 use crate::trial::lock;
 use crate::trial::{Limit, run_parallel, run_trial};
@@ -48,7 +49,7 @@ pub struct Finding {
     /// `false` if there was no time to repeat the minimized run with the full wait, so that its nodes
     /// may only be slow.
     pub is_confirmed: bool,
-    /// The path of a self-contained suite file that repeats the minimized run.
+    /// The path of a self-contained suite file that repeats the first run.
     pub regression_test: PathBuf,
     /// The report of the minimized run, with the reproduce command. The run is stored unless the
     /// harness has failed, or the run is an unconfirmed stall.
@@ -56,7 +57,8 @@ pub struct Finding {
     pub report: Report,
     /// The time until any run showed this cause.
     pub found_after: Duration,
-    /// `true` if the minimized run still has the [optional fault](Finding::optional_fault).
+    /// `true` if shrinking has finished, and could not remove the [optional
+    /// fault](Finding::optional_fault).
     #[doc(hidden)]
     pub needs_optional_fault: bool,
     /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
@@ -159,14 +161,14 @@ impl Investigator<'_> {
         // If shrinking has removed the optional fault, the failure does not need it. The group is then
         // the same bug as a group with this cause and no optional fault.
         let blamed = group.failure.optional_fault;
-        let needs_optional_fault =
+        let has_optional_fault =
             blamed.is_some_and(|fault| shrunk.minimized.without(fault).is_some());
-        let is_fault_unneeded = blamed.is_some() && !needs_optional_fault;
+        let is_fault_unneeded = blamed.is_some() && !has_optional_fault;
         if is_fault_unneeded && self.is_named_without_optional_fault(group) {
             return Ok(());
         }
 
-        shrunk.save(&std::env::current_dir()?, self.runner)?;
+        self.save_test(&group.failure, &shrunk.original, &shrunk.regression_test)?;
         let (report, symptoms) = self.store(group, &shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
             (self.unstored_report(&shrunk), BTreeMap::new())
@@ -209,12 +211,27 @@ impl Investigator<'_> {
             regression_test: shrunk.regression_test,
             report,
             found_after: group.found_after,
-            needs_optional_fault,
+            needs_optional_fault: has_optional_fault && shrunk.is_complete,
             needs_reordering,
             symptoms,
             reproduction,
         });
         Ok(())
+    }
+
+    /// Saves the `original` run of a `failure` as a regression test, without the optional faults that
+    /// the failure does not need. A repaired node may not survive those.
+    fn save_test(&self, failure: &Failure, original: &FailingRun, path: &Path) -> io::Result<()> {
+        let mut run = failure.control.as_deref().unwrap_or(original).clone();
+        run.setup.spec = failure.reproducing(&run.setup.spec);
+
+        // Use the recovery time with which the failure was confirmed. A repaired node may be too slow
+        // for the short one of the search.
+        let recovery = &mut run.setup.spec.recovery;
+        *recovery = failure.outlasted_recovery.max(*recovery);
+
+        let project = std::env::current_dir()?;
+        save_regression_test(&run, &failure.key, path, &project, self.runner)
     }
 
     /// Stores the minimized run, and further runs for the symptoms that it does not show. Returns its
@@ -264,11 +281,13 @@ impl Investigator<'_> {
         Ok((report, directories.collect()))
     }
 
-    /// Returns the report of the minimized run when its files are not stored. The reproduce command
-    /// in the report executes the regression test.
+    /// Returns the report of the minimized run when its files are not stored. If not even its inputs
+    /// can be stored, the reproduce command in the report executes the regression test.
     fn unstored_report(&self, shrunk: &Shrunk) -> Report {
         let mut report = shrunk.minimized.report.clone();
-        report.run.command = self.runner.suite_command(&shrunk.regression_test);
+        report.run.command = shrunk
+            .save_command(self.runner)
+            .unwrap_or_else(|_| self.runner.suite_command(&shrunk.regression_test));
         report.run.directory = None;
         report
     }

@@ -167,18 +167,15 @@ impl Worker<'_> {
     /// These repetitions are called *control runs*.
     ///
     /// A failure is attributed to the first fault without which it disappears, even if by chance.
+    /// Each control run also lacks the faults that the earlier ones have removed. The last one in
+    /// which a failure occurs therefore has none of the faults that it was shown not to need.
     fn run_controls(
         self,
         spec: &RunSpec,
         run: &mut JudgedRun,
         watcher: &mut dyn Watcher,
     ) -> Result<(), RunError> {
-        let failing = FailingRun {
-            setup: Setup::plan(&as_judged(spec.clone(), &run.report), self.runner)?,
-            report: run.report.clone(),
-            evidence: None,
-        };
-
+        let mut failing = self.failing_run(spec, run)?;
         for fault in [
             OptionalFault::ServiceFault,
             OptionalFault::DisklessCrash,
@@ -202,9 +199,15 @@ impl Worker<'_> {
 
             match control.report.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
+                    failing = self.failing_run(&spec, &control)?;
                     for failure in &mut run.failures {
-                        if !failure.occurs_in(&control.report) {
-                            failure.optional_fault.get_or_insert(fault);
+                        if failure.optional_fault.is_some() {
+                            continue;
+                        }
+                        if failure.occurs_in(&control.report) {
+                            failure.control = Some(Arc::clone(&failing));
+                        } else {
+                            failure.optional_fault = Some(fault);
                         }
                     }
                 }
@@ -217,6 +220,15 @@ impl Worker<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the trial that counts for a `run` of `spec`, in the form that can be edited.
+    fn failing_run(self, spec: &RunSpec, run: &JudgedRun) -> Result<Arc<FailingRun>, RunError> {
+        Ok(Arc::new(FailingRun {
+            setup: Setup::plan(&as_judged(spec.clone(), &run.report), self.runner)?,
+            report: run.report.clone(),
+            evidence: None,
+        }))
     }
 
     /// Removes the warnings about faults that the hunt has drawn, because the user cannot change

@@ -10,7 +10,7 @@
 //! | `shrinker` | the order of the steps, and delta debugging |
 //! | `reduce`, `times` | candidates with simpler faults, options and times |
 //! | `recording`, `messages` | candidates that list operations and affected messages |
-//! | `regression` | candidates that make the result a better test for a repaired program |
+//! | `regression` | saves the original run as a regression test |
 //! | `trials` | runs candidates |
 //!
 //! If the result is still large, simulated candidates are also tried with other seeds. A live
@@ -28,7 +28,7 @@ mod trials;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fmt, fs, io};
+use std::{fmt, io};
 
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
@@ -41,6 +41,7 @@ use super::observer::{Event, Observer};
 use super::trial::SearchOptions;
 use crate::runner::Runner;
 
+pub(super) use regression::save_regression_test;
 pub use setup::FailingRun;
 pub(super) use setup::Setup;
 pub(super) use trials::{Trials, shows_cause};
@@ -111,7 +112,7 @@ pub enum ShrinkError {
     Aborted {
         /// The failure.
         error: RunError,
-        /// The result until then, whose regression test was written.
+        /// The result until then.
         shrunk: Box<Shrunk>,
     },
     /// The failing run could not be repeated, or the regression test could not be written.
@@ -132,7 +133,7 @@ pub struct StoredFailure<'a> {
     pub project: PathBuf,
 }
 
-/// Minimizes a stored run, and writes the result as `regression.toml` in the run's directory.
+/// Reproduces a stored run, saves it as `regression.toml` in the run's directory, and minimizes it.
 ///
 /// # Errors
 /// Returns an error if the failure cannot be reproduced, or if the harness fails.
@@ -168,8 +169,10 @@ pub fn shrink(
     };
 
     let file = relative_to_current_dir(run.directory).join(REGRESSION_TEST);
+    save_regression_test(&original, run.cause, &file, &run.project, runner)
+        .map_err(RunError::from)?;
+
     let (shrunk, error) = Shrunk::find(original, trials, file);
-    shrunk.save(&run.project, runner).map_err(RunError::from)?;
     match error {
         Some(error) => Err(ShrinkError::Aborted {
             error,
@@ -212,14 +215,12 @@ pub struct Shrunk {
     pub minimized: FailingRun,
     /// The specification of the minimized run.
     pub spec: RunSpec,
-    /// The specification of the regression test, which [generalizes](shrinker::generalize) `spec`.
-    regression_spec: RunSpec,
-    /// The path of a self-contained suite file that repeats the failure.
+    /// The path of a self-contained suite file that repeats the original run.
     pub regression_test: PathBuf,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_complete: bool,
     /// `false` if there was no time to repeat the minimized run with as long a wait as the original
-    /// had, in which case its nodes may only be slow. The regression test has the full wait.
+    /// had, in which case its nodes may only be slow.
     pub is_confirmed: bool,
     /// The number of runs that shrinking needed. Unless a time limit ended shrinking, it is the
     /// same for any number of jobs.
@@ -227,7 +228,7 @@ pub struct Shrunk {
 }
 
 impl Shrunk {
-    /// Shrinks `original`. The file `regression_test` is not [written](Shrunk::save) yet.
+    /// Shrinks `original`. The caller writes the file `regression_test`.
     ///
     /// Also returns the error that stopped shrinking, if any.
     pub(super) fn find(
@@ -262,15 +263,12 @@ impl Shrunk {
         }
 
         let minimized = smaller.unwrap_or_else(|| original.clone());
-        let general = shrinker::generalize(&trials, &original, &minimized);
 
-        // Give the results the long recovery time. With the short one of the trials, a corrected
-        // node could still fail the regression test, and shrinking that test again could end with a
-        // run whose nodes are only slow.
+        // Give the result the long recovery time. With the short one of the trials, a corrected node
+        // could still fail it, and shrinking it again could end with a run whose nodes are only slow.
         let shrunk = Shrunk {
             cause: trials.cause.to_owned(),
             spec: trials.patient_spec(&minimized.setup),
-            regression_spec: trials.patient_spec(&general),
             regression_test,
             original,
             minimized,
@@ -281,29 +279,12 @@ impl Shrunk {
         (shrunk, trials.take_error())
     }
 
-    /// Writes the regression test. Its paths are relative to `project`, the directory in which the
-    /// user started the original run.
+    /// Returns a shell command that repeats the minimized run, for use if that run is not stored.
     ///
-    /// If the file cannot be written, the error message contains the text of the test, so that the
-    /// result is not lost.
-    pub(super) fn save(&self, project: &Path, runner: &dyn Runner) -> io::Result<()> {
-        let text = runner.regression_test(&self.cause, &self.regression_spec, project);
-
-        // Write to a temporary file and rename it. On a full disk, writing in place would destroy
-        // the result of an earlier `shrink`.
-        let path = &self.regression_test;
-        let temporary = path.with_extension("tmp");
-        let result =
-            regular_file::write(&temporary, &text).and_then(|()| fs::rename(&temporary, path));
-        result.map_err(|error| {
-            let _ = fs::remove_file(&temporary);
-            let message = format!(
-                "cannot write {}: {error}\nhelp: to keep the smallest failing run, save this suite:\n{}",
-                path.display(),
-                text.trim_end()
-            );
-            io::Error::new(error.kind(), message)
-        })
+    /// # Errors
+    /// Returns an error if the run's input files cannot be stored.
+    pub fn save_command(&self, runner: &dyn Runner) -> io::Result<String> {
+        Ok(runner.save_unconfirmed(&self.spec)?.command)
     }
 }
 

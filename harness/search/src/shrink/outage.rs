@@ -1,7 +1,8 @@
 //! Measures how much of a cluster the faults take down.
 //!
 //! A correct node may need a running majority, or keep its only other copies on its peers.
-//! Shrinking must therefore not make an outage worse, or the repaired program would fail too.
+//! Shrinking must therefore not make an outage worse. Even a correct node could fail the smaller run,
+//! so that run would no longer show the bug.
 
 use std::cmp::Ordering;
 
@@ -164,11 +165,6 @@ pub(super) fn is_worse(smaller: &FailingRun, larger: &FailingRun) -> bool {
 pub(super) fn is_staggered(run: &FailingRun) -> bool {
     let mut outages = measurements(run).map(|(loss, group)| Outage::measure(run, loss, group));
     outages.any(|outage| outage.in_total > outage.at_once)
-}
-
-/// Returns `true` if the nodes of `fault` never come back.
-pub(super) fn is_permanent(fault: &Fault) -> bool {
-    matches!(fault.action, Action::Process { forever: true, .. })
 }
 
 /// Returns how many of the `nodes` the faults with these `records` took down.

@@ -195,7 +195,7 @@ enum Simplification {
     /// Starts the fault at the time at which its trigger fired.
     StartByClock,
     /// Ends the fault after the time for which it lasted. The event of its `until` may no longer
-    /// happen in a smaller run, or in a repaired program.
+    /// happen in a smaller run.
     EndByClock,
     /// Arms the trigger just before it fired, instead of counting earlier events.
     SkipNoEvent,

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use swelkie_checkers::AnomalyKind;
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_faults::{Fault, Participants, ResolvedFaults, ScheduledOperation};
 use swelkie_network::Latency;
@@ -156,25 +157,6 @@ impl Setup {
         }
         restricted
     }
-
-    /// Renames the nodes to `n0`, `n1`, … in their order.
-    pub(super) fn renumber_nodes(&mut self) {
-        let renamed = self.spec.renumber_nodes();
-        let ResolvedFaults { plan, cluster } = &mut self.faults;
-        for node in &mut cluster.nodes {
-            *node = renamed[node.as_str()].as_str().into();
-        }
-
-        // The plan refers to nodes by their indices, except in a request to add or remove one.
-        for fault in &mut plan.schedule.faults {
-            if let Some(request) = &fault.scope.request
-                && let Some(subject) = request.subject()
-            {
-                let request = request.with_subject(&renamed[subject]);
-                fault.set_request(request, cluster);
-            }
-        }
-    }
 }
 
 fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
@@ -236,6 +218,18 @@ impl FailingRun {
         reduced.faults.plan.schedule.faults = faults;
         reduced.faults.plan.schedule.remove_orphans();
         reduced
+    }
+
+    /// Returns `true` if the cause with this `key` is that the run has missed a limit of `--assert`,
+    /// or the share of successful operations that `--availability` requires.
+    pub(super) fn has_missed_limit(&self, key: &str) -> bool {
+        let mut conditions = self.setup.spec.availability().iter();
+        let requires_share = conditions.any(|condition| condition.fraction().is_some());
+
+        let causes = self.report.causes.iter().filter(|cause| cause.matches(key));
+        causes.flat_map(|cause| cause.cases.keys()).any(|kind| {
+            *kind == AnomalyKind::Assertion || (*kind == AnomalyKind::Unavailable && requires_share)
+        })
     }
 
     /// Returns the records of the activations of `fault`.
@@ -347,40 +341,6 @@ mod tests {
             evidence: None,
         };
         run.to_string()
-    }
-
-    /// Returns a setup whose options and schedule name each of its three nodes.
-    fn setup_of(nodes @ [first, second, third]: [&str; 3]) -> Setup {
-        let schedule = format!(
-            "operation = [{{ at = '1s', node = '{first}', f = 'read' }}]
-             fault = [
-                {{ kind = 'hold', from = '{first}', to = '{second}' }},
-                {{ kind = 'operator', request = {{ type = 'remove-node', node = '{third}' }} }},
-             ]"
-        );
-        let options = serde_json::json!({
-            "workload": "broadcast",
-            "nodes": nodes,
-            "role": [format!("storage={second},{third}")],
-            "frontends": [first, "storage"],
-            "bin": ["old", format!("{second}=new")],
-        });
-        let spec = RunSpec {
-            faults: Some(InputFile::from_text("faults.toml", schedule).into()),
-            ..serde_json::from_value(options).unwrap()
-        };
-        Setup::plan(&spec, &Planner).unwrap()
-    }
-
-    #[test]
-    fn renumbered_nodes_keep_their_options_faults_and_operations() {
-        let mut setup = setup_of(["n1", "n2", "n4"]);
-        setup.renumber_nodes();
-        let planned = Setup::plan(&setup.trial_spec(), &Planner).unwrap();
-
-        let expected = setup_of(["n0", "n1", "n2"]);
-        assert_eq!(planned.spec, expected.spec);
-        assert_eq!(planned.schedule(), expected.schedule());
     }
 
     #[test]

@@ -7,8 +7,8 @@ use swelkie_checkers::AnomalyKind;
 
 use super::messages::{self, Sources};
 use super::setup::{FailingRun, Setup};
-use super::trials::{ATTEMPTS, Confirmation, Goal, Trials};
-use super::{outage, reduce, regression, times};
+use super::trials::{ATTEMPTS, Goal, Trials};
+use super::{outage, reduce, times};
 
 /// The size up to which a run is not worth a [thorough](Effort::THOROUGH) search.
 const SMALL_FAULTS: usize = 3;
@@ -138,33 +138,6 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
     smallest
 }
 
-/// Returns the setup of the regression test: that of the `minimized` run, with those
-/// [changes](regression) that keep it failing.
-pub(super) fn generalize(trials: &Trials, original: &FailingRun, minimized: &FailingRun) -> Setup {
-    // Keep the original run if the failure needs the user's limits. They were chosen for that run,
-    // and a correct node may miss them with other nodes or operations, or even with fewer faults.
-    if minimized.setup.spec.has_limits() {
-        return original.setup.clone();
-    }
-
-    let mut general = minimized.clone();
-    let effort = Effort::QUICK;
-    let shrinker = Shrinker { trials, effort };
-    let is_wider = shrinker.reduce(&mut general, regression::match_any_message);
-    let is_longer = shrinker.reduce(&mut general, regression::wait_for_messages);
-
-    // Try the closing requests as a confirmation, which runs even if shrinking has stopped early.
-    if let Some(closed) = regression::add_closing_requests(&general)
-        && let Confirmation::Confirmed(_) = trials.confirm_setup(&closed)
-    {
-        return closed;
-    }
-    if (is_wider || is_longer) && matches!(trials.confirm(&general), Confirmation::Confirmed(_)) {
-        return general.setup;
-    }
-    minimized.setup.clone()
-}
-
 /// Returns `true` if the `cause` is a missed limit on a statistic of the whole run, such as
 /// availability. The load of such a run must not be shrunk, because even correct nodes could miss
 /// the limit in a few selected operations.
@@ -239,14 +212,7 @@ impl List<'_> {
                 }
                 let mut spec = setup.spec.with_only(nodes)?;
                 spec.spares = (spares > 0).then_some(spares);
-
-                // Close the gap in the usual names, because a repaired program may rely on having
-                // an `n0`. Names that the user has chosen stay as they are.
-                let mut smaller = setup.restricted_to(spec);
-                if setup.spec.nodes.is_none() {
-                    smaller.renumber_nodes();
-                }
-                Some(smaller)
+                Some(setup.restricted_to(spec))
             }
         }
     }

@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use swelkie_checkers::stats;
+use swelkie_checkers::{AnomalyKind, Crash};
+use swelkie_engine::ViolationKind;
 use swelkie_protocol::{Seed, Time};
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
@@ -59,6 +60,8 @@ pub(crate) struct Trials<'a> {
     max_events: Option<u64>,
     /// `true` if the cause is a violation of safety, which needs no wait for recovery.
     ends_at_violation: bool,
+    /// The violations of the original run, or `None` until that run has been reproduced.
+    original_violations: Option<Vec<Violation>>,
     /// The part of the limit that is left for the confirmation of the result.
     reserve: Duration,
     runner: &'a dyn Runner,
@@ -105,8 +108,6 @@ impl SetupKey {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Goal {
     Fail,
-    /// Fail, and also [exercise the workload](exercises_workload).
-    FailAndExercise,
     /// Fail before the final heal, which ends the faults. Without this goal, shrinking a run
     /// without clients could move the failure into the recovery phase. A later step could then not
     /// replace the network's random behavior with faults on single messages, because such faults do
@@ -115,17 +116,12 @@ pub(super) enum Goal {
 }
 
 impl Goal {
-    /// Returns the goal that keeps a run as useful for a regression test as `current` is.
+    /// Returns the goal of a candidate that is to replace `current`.
     pub(super) fn preserving(current: &FailingRun) -> Goal {
         let setup = &current.setup;
         let is_network_random =
             is_drawn(setup.latency()) || !setup.faults.plan.network.permanent.is_empty();
-        if exercises_workload(&current.report) {
-            Goal::FailAndExercise
-        } else if !setup.spec.has_workload()
-            && is_network_random
-            && fails_before_heal(&current.report)
-        {
+        if !setup.spec.has_workload() && is_network_random && fails_before_heal(&current.report) {
             Goal::FailBeforeHeal
         } else {
             Goal::Fail
@@ -145,7 +141,7 @@ enum Attempt {
 pub(super) enum Confirmation {
     /// The run still shows the cause.
     Confirmed(Arc<Evidence>),
-    /// The run does not show the cause, or has too many events.
+    /// The run does not show the same bug, or has too many events.
     Refuted,
     /// The limit, an interrupt or an error has ended the run.
     CutShort,
@@ -167,6 +163,7 @@ impl<'a> Trials<'a> {
             is_shortened: false,
             max_events: None,
             ends_at_violation: false,
+            original_violations: None,
             reserve: Duration::ZERO,
             runner,
             jobs,
@@ -234,6 +231,7 @@ impl<'a> Trials<'a> {
     pub(super) fn prepare(&mut self, original: &FailingRun) -> FailingRun {
         self.is_shortened = true;
         self.ends_at_violation = is_safety_violation(&original.report, self.cause);
+        self.original_violations = Some(violations(&original.report));
 
         // Reserve time to confirm the result. That takes at most about as long as confirming the
         // original did.
@@ -285,20 +283,16 @@ impl<'a> Trials<'a> {
 
     /// Repeats the `failing` result of shrinking with the full waits and recovery time, unless its
     /// trial already had them.
+    ///
+    /// This run may continue for the [`GRACE`] after the time limit, and for the
+    /// [`INTERRUPT_GRACE`] after an interrupt.
     pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
         if self.long_recovery.is_none()
             && let Some(evidence) = &failing.evidence
         {
             return Confirmation::Confirmed(Arc::clone(evidence));
         }
-        self.confirm_setup(&failing.setup)
-    }
 
-    /// Executes `setup` with the full waits and recovery time.
-    ///
-    /// This run may continue for the [`GRACE`] after the time limit, and for the
-    /// [`INTERRUPT_GRACE`] after an interrupt.
-    pub(super) fn confirm_setup(&self, setup: &Setup) -> Confirmation {
         let mut end = self.limit.max.saturating_add(GRACE);
         let mut watcher = StopWatcher(|| {
             let elapsed = self.start.elapsed();
@@ -307,7 +301,7 @@ impl<'a> Trials<'a> {
             }
             (elapsed >= end).then_some(libc::SIGTERM)
         });
-        self.run_patiently(setup, &mut watcher)
+        self.run_patiently(&failing.setup, &mut watcher)
     }
 
     /// Returns the specification of `setup`, with all the time to recover.
@@ -334,13 +328,22 @@ impl<'a> Trials<'a> {
             return Confirmation::CutShort;
         }
 
-        let is_complete = report.run.events.exceeded_limit.is_none();
         match evidence {
-            Some(evidence) if is_complete && shows_cause(&report, self.cause) => {
-                Confirmation::Confirmed(evidence)
-            }
+            Some(evidence) if self.shows_same_bug(&report) => Confirmation::Confirmed(evidence),
             _ => Confirmation::Refuted,
         }
+    }
+
+    /// Returns `true` if a candidate has run to its end, has the cause, and has no violation that the
+    /// original run lacks. Such a violation could produce the same cause through another bug. For
+    /// example, values get lost if the nodes send them to a hub that shrinking has removed.
+    fn shows_same_bug(&self, report: &Report) -> bool {
+        let has_new_violation = self
+            .original_violations
+            .as_ref()
+            .is_some_and(|known| violations(report).iter().any(|each| !known.contains(each)));
+        let is_complete = report.run.events.exceeded_limit.is_none();
+        is_complete && shows_cause(report, self.cause) && !has_new_violation
     }
 
     /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
@@ -480,13 +483,8 @@ impl<'a> Trials<'a> {
             return Attempt::NotRun;
         }
 
-        let is_useful = match goal {
-            Goal::Fail => true,
-            Goal::FailAndExercise => exercises_workload(&report),
-            Goal::FailBeforeHeal => fails_before_heal(&report),
-        };
-        let is_complete = report.run.events.exceeded_limit.is_none();
-        if !(is_complete && is_useful && shows_cause(&report, self.cause)) {
+        let is_too_late = goal == Goal::FailBeforeHeal && !fails_before_heal(&report);
+        if is_too_late || !self.shows_same_bug(&report) {
             return Attempt::Rejected(key);
         }
         if !self.is_shortened && self.long_recovery.is_some() {
@@ -540,22 +538,39 @@ pub(crate) fn shows_cause(report: &Report, key: &str) -> bool {
     report.invalidating_causes().any(|cause| cause.matches(key))
 }
 
+/// A kind of protocol violation, with the signature of the crash if it is one.
+#[derive(PartialEq)]
+struct Violation {
+    kind: ViolationKind,
+    crash: Option<Box<Crash>>,
+}
+
+/// Returns the crashes and protocol violations of a run, whether or not they have made it invalid.
+fn violations(report: &Report) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for anomaly in &report.anomalies {
+        if let AnomalyKind::Violation(kind) = anomaly.kind {
+            let crash = anomaly.crash.clone();
+            found.push(Violation { kind, crash });
+        }
+    }
+    found.extend(report.violations.iter().map(|violation| Violation {
+        kind: violation.kind,
+        crash: None,
+    }));
+
+    // Leave out the kinds that depend on how long a run waits, because trials shorten the waits.
+    found.retain(|each| {
+        !matches!(
+            each.kind,
+            ViolationKind::LateReply | ViolationKind::NotServing
+        )
+    });
+    found
+}
+
 fn fails_before_heal(report: &Report) -> bool {
     let healed = report.milestones.healed.unwrap_or(Time::MAX);
     let mut times = report.anomalies.iter().filter_map(|anomaly| anomaly.time);
     times.any(|time| time <= healed.nanos())
-}
-
-/// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
-/// undecided, once the node is fixed.
-///
-/// Some operation must have succeeded, and every kind of operation must have been served either
-/// always or at least twice. A rejected precondition counts as served, as it does for the verdict.
-fn exercises_workload(report: &Report) -> bool {
-    let functions = stats::function_counts(&report.metrics);
-    let has_success = functions.iter().any(|counts| counts.ok > 0);
-    has_success
-        && functions
-            .iter()
-            .all(|counts| counts.ok + counts.rejected >= counts.invoked.min(2))
 }

@@ -44,8 +44,8 @@ pub use swelkie_search::{
 /// Minimizes a stored run, which may have been started in any directory, in the run's
 /// [environment](crate::stored::stored_harness).
 ///
-/// The result fails with the most important cause of the run. It is also written as a suite file,
-/// `regression.toml` in the run's directory.
+/// The result fails with the most important cause of the run. The original run is written as a suite
+/// file, `regression.toml` in the run's directory.
 ///
 /// # Errors
 /// Returns an error if the run is not invalid, if its failure cannot be reproduced, or if the

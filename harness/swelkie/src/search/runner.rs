@@ -104,8 +104,14 @@ impl Runner for Harness {
         }
     }
 
-    fn regression_test(&self, cause: &str, spec: &RunSpec, project: &Path) -> String {
-        regression_test(cause, spec, project)
+    fn regression_test(
+        &self,
+        cause: &str,
+        example: &str,
+        spec: &RunSpec,
+        project: &Path,
+    ) -> String {
+        regression_test(cause, example, spec, project)
     }
 
     fn suite_command(&self, file: &Path) -> String {

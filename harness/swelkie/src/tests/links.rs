@@ -1,6 +1,7 @@
 //! Tests of hunts on nodes that assume ordered links, or reliable services.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -8,7 +9,7 @@ use swelkie_network::Latency;
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Message, NodeId};
 
-use crate::search::{self, Finding, HuntOptions, HuntReport, OptionalFault};
+use crate::search::{Event, Finding, Hunt, HuntOptions, HuntReport, Observer, OptionalFault};
 use crate::{FaultKind, Harness, RunSpec, RunSpecBuilder};
 
 const LATENCY: Duration = Duration::from_millis(5);
@@ -100,6 +101,15 @@ fn findings<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64) -> Ve
 }
 
 fn hunt<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64, jobs: usize) -> HuntReport {
+    observed_hunt::<N>(spec, seeds, jobs, &())
+}
+
+fn observed_hunt<N: Node + Default + 'static>(
+    spec: RunSpecBuilder,
+    seeds: u64,
+    jobs: usize,
+    observer: &dyn Observer,
+) -> HuntReport {
     let store = tempfile::tempdir().unwrap();
     let mut spec = spec.builtin("tested").store(store.path()).seed(1).build();
     spec.no_report = Some(true);
@@ -113,7 +123,7 @@ fn hunt<N: Node + Default + 'static>(spec: RunSpecBuilder, seeds: u64, jobs: usi
     options.search.jobs = Some(jobs);
     options.stress.count = Some(seeds);
 
-    search::hunt(&spec, options).unwrap()
+    Hunt::new(&spec, options).unwrap().run(observer).unwrap()
 }
 
 #[track_caller]
@@ -160,6 +170,30 @@ fn unsafe_timeout_of_a_service_is_reported_once() {
     );
     assert_eq!(finding.avoided_fault(), Some(OptionalFault::ServiceFault));
     assert_eq!(finding.run_count(), 1);
+}
+
+/// An observer that interrupts a hunt when it starts to shrink.
+#[derive(Default)]
+struct NoShrinking(OnceLock<i32>);
+
+impl Observer for NoShrinking {
+    fn on_event(&self, event: Event) {
+        if matches!(event, Event::Investigating { .. }) {
+            self.0.get_or_init(|| libc::SIGINT);
+        }
+    }
+
+    fn stop(&self) -> Option<i32> {
+        self.0.get().copied()
+    }
+}
+
+#[test]
+fn optional_fault_is_not_blamed_before_shrinking_has_finished() {
+    let report = observed_hunt::<Stamper<true>>(stamper_spec(), 15, 1, &NoShrinking::default());
+    let finding = only(&report.findings);
+    assert_eq!(finding.optional_fault(), Some(OptionalFault::ServiceFault));
+    assert!(!finding.is_minimized && !finding.needs_optional_fault);
 }
 
 #[test]

@@ -709,32 +709,60 @@ fn unfinished_shrinking_reports_no_larger_run() {
 }
 
 #[test]
-fn unfinished_shrinking_still_adds_closing_requests() {
-    // The node garbles its fifth reply. The first step removes the pause.
-    let operations = r#"{ at = '0s', node = 'n0', f = 'echo', value = '"hi"' },"#.repeat(5);
-    let schedule = format!(
-        "fault = [{{ kind = 'pause', targets = 'n0', at = '500ms' }}]\noperation = [{operations}]"
-    );
+fn regression_test_is_the_same_if_shrinking_stops_early() {
     let store = tempfile::tempdir().unwrap();
-    let spec = RunSpec::builder("echo")
-        .builtin("broken-echo-garbles")
-        .sim(true)
-        .seed(1)
-        .node_count(1)
-        .time_limit(Duration::from_secs(1))
-        .faults(swelkie_faults::parse("faults", &schedule).unwrap())
-        .store(store.path())
-        .build();
-    let stored = Archive::open(&crate::run(&spec).unwrap().run.directory.unwrap()).unwrap();
+    let options = options::<DeafHub<false>>();
+    let spec = restarts(2).node_count(3).store(store.path()).build();
+    let report = options.harness.run(&spec).unwrap();
+    let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
 
-    // Try several times, because a busy machine may miss the short grace period of an interrupt.
-    let is_closed = (0..20).any(|_| {
-        let (harness, options) = (Harness::default(), SearchOptions::default());
-        let shrunk = search::shrink(&stored, &harness, &options, &OneStep::default()).unwrap();
-        assert!(!shrunk.is_complete);
-
+    let observers: [&dyn Observer; 2] = [&(), &OneStep::default()];
+    let [finished, stopped] = observers.map(|observer| {
+        let shrunk = search::shrink(&stored, &options.harness, &options.search, observer).unwrap();
         let test = std::fs::read_to_string(&shrunk.regression_test).unwrap();
-        test.matches("[[test.faults.operation]]").count() == 6
+        (shrunk.is_complete, test)
     });
-    assert!(is_closed);
+    assert!(finished.0 && !stopped.0);
+    assert_eq!(finished.1, stopped.1);
+    assert_eq!(finished.1.matches("[[test.faults.fault]]").count(), 2);
+}
+
+/// A set whose nodes send each element to `n2`, which passes it on to nobody. Without `n2`, a node
+/// sends the element all the same, or panics if it `CHECKS` the members.
+#[derive(Default)]
+struct DeafHub<const CHECKS: bool>(Vec<Value>);
+
+impl<const CHECKS: bool> Node for DeafHub<CHECKS> {
+    fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        if body["type"] == "read" {
+            cx.reply(message, &json!({"type": "read_ok", "value": self.0}));
+        } else if body["type"] == "add" {
+            self.0.push(body["element"].clone());
+            cx.reply(message, &json!({"type": "add_ok"}));
+
+            let hub = NodeId::from("n2");
+            assert!(!CHECKS || cx.members().contains(&hub), "no hub");
+            cx.send(&hub, &json!({"type": "copy"}));
+        }
+    }
+}
+
+#[test]
+fn smaller_run_has_no_new_crash_or_protocol_violation() {
+    for options in [options::<DeafHub<false>>(), options::<DeafHub<true>>()] {
+        let store = tempfile::tempdir().unwrap();
+        let spec = restarts(0).node_count(4).store(store.path()).build();
+        let report = options.harness.run(&spec).unwrap();
+
+        let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
+        let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
+        let nodes = shrunk.spec.nodes();
+        assert!(
+            nodes.len() == 2 && nodes.contains(&"n2".to_owned()),
+            "{nodes:?}"
+        );
+    }
 }

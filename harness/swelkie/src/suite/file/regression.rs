@@ -1,10 +1,12 @@
-//! Writes a minimized run as a suite file that the user can commit.
+//! Writes a failing run as a suite file that the user can commit.
 
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use swelkie_faults::format::Document as Schedule;
 use swelkie_report::summary::safe;
-use swelkie_spec::RunSpec;
+use swelkie_spec::{Faults, RunSpec};
+use textwrap::Options;
 
 use super::keys::Expected;
 use crate::portable::{local_arguments, local_programs, portable};
@@ -12,13 +14,17 @@ use crate::portable::{local_arguments, local_programs, portable};
 /// The number of seeds that run in addition to the seed that failed.
 const FURTHER_SEEDS: u64 = 5;
 
+/// The width of the comment that describes the failure.
+const WIDTH: usize = 100;
+
 const INSTRUCTIONS: &str = "\
+#
 # Move this file anywhere in your project, and run it with `swelkie suite FILE`.
 #";
 
 const ABOUT_SEEDS: &str = "\
-# The first seed reproduces the failure. The other seeds run the same schedule, because a changed
-# program may take another path. A run this short may exercise too little for a verdict, which
+# The first seed repeats the original run. The other seeds run the same schedule, because a changed
+# program may take another path. Some of them may exercise too little for a verdict, which
 # `valid-or-vacuous` allows.
 ";
 
@@ -47,14 +53,22 @@ struct TestTable<'a> {
     expect: Expected,
     #[serde(flatten)]
     spec: RunSpec,
+    /// The schedule of `spec`. As a part of `spec`, its keys would be sorted by name, which
+    /// separates `from` and `to`.
+    faults: Option<&'a Schedule>,
 }
 
 /// Returns a suite that fails as long as a run of `spec` does. The schedule, the topology and the
 /// list of nodes are written into the suite, so it needs no file from the store.
 ///
-/// `cause` names the failure, as in `lost/not-retried`. `project` is the directory in which the
-/// user started Swelkie.
-pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> String {
+/// `cause` names the failure, as in `lost/not-retried`. `example` describes it in one line.
+/// `project` is the directory in which the user started Swelkie.
+pub(crate) fn regression_test(
+    cause: &str,
+    example: &str,
+    spec: &RunSpec,
+    project: &Path,
+) -> String {
     let (further_seeds, explanation) = if spec.has_limits() {
         (0, ABOUT_LIMITS)
     } else {
@@ -67,6 +81,11 @@ pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> St
 
     let mut spec = portable(spec, project);
     spec.seed = None;
+    let schedule = spec.faults.take();
+    let faults = schedule.as_ref().map(|faults| match faults {
+        Faults::Schedule(schedule) => schedule.document(),
+        Faults::File(_) => unreachable!("the schedule of a portable specification is embedded"),
+    });
 
     // Escape the cause, because it can contain the name of an assertion, which the node controls.
     let name = safe(cause);
@@ -80,10 +99,21 @@ pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> St
             seeds,
             expect: Expected::ValidOrVacuous,
             spec,
+            faults,
         }],
     };
     let tables = toml::to_string(&document).expect("TOML can represent every specification");
-    format!("# A regression test for {name}.\n{INSTRUCTIONS}\n{explanation}\n{tables}")
+
+    let sentence = example.split_once(". ").map_or(example, |(first, _)| first);
+    let summary = format!(
+        "A regression test for {name}: {}.",
+        safe(sentence.trim_end_matches(['.', ':']))
+    );
+    let comment = Options::new(WIDTH)
+        .initial_indent("# ")
+        .subsequent_indent("# ");
+    let summary = textwrap::fill(&summary, comment);
+    format!("{summary}\n{INSTRUCTIONS}\n{explanation}\n{tables}")
 }
 
 /// Returns the suite's `root-marker`: a relative path that exists in `project`, by which the suite
