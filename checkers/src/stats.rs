@@ -28,9 +28,6 @@ const COUNTS: [&str; 5] = ["count", "ok", "fail", "info", "pending"];
 /// The name of the metric for the `ok` operations whose follow-up request timed out.
 pub const FOLLOW_UP_TIMEOUTS: &str = "ops.follow-up.timeout";
 
-/// The causes of failures that are correct answers.
-const REJECTIONS: [CauseKind; 2] = [CauseKind::KeyDoesNotExist, CauseKind::PreconditionFailed];
-
 /// The operations that completed as `fail`, or those that completed as `info`.
 #[derive(Default)]
 struct Errors<'a> {
@@ -147,42 +144,14 @@ fn rate(history: &History) -> Option<f64> {
     Some(main.count() as f64 / (span as f64 / 1e9))
 }
 
-/// The numbers of operations of one function, as read from the metrics of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FunctionCounts<'a> {
-    /// The name of the function, such as `read`.
-    pub function: &'a str,
-    /// The number of invocations.
-    pub invoked: u64,
-    /// The number of operations that completed as `ok`.
-    pub ok: u64,
-    /// The number of operations that failed because of a missing key or an unmet precondition,
-    /// which are correct answers.
-    pub rejected: u64,
-}
-
-/// Returns the counts of each function in the result of [`metrics`], in the order of the metrics.
+/// Returns the name of each function, such as `read`, in the result of [`metrics`].
 #[must_use]
-pub fn function_counts(metrics: &Metrics) -> Vec<FunctionCounts<'_>> {
-    let count = |function: &str, suffix: &str| {
-        let metric = metrics.get(&format!("ops.{function}.{suffix}"));
-        metric.map_or(0, |metric| metric.as_f64() as u64)
-    };
-
+pub fn functions(metrics: &Metrics) -> Vec<&str> {
     metrics
         .0
         .keys()
         .filter_map(|name| name.strip_prefix("ops.")?.strip_suffix(".count"))
         .filter(|function| !function.contains('.'))
-        .map(|function| FunctionCounts {
-            function,
-            invoked: count(function, "count"),
-            ok: count(function, "ok"),
-            rejected: REJECTIONS
-                .iter()
-                .map(|cause| count(function, &format!("fail.{cause}")))
-                .sum(),
-        })
         .collect()
 }
 
@@ -241,22 +210,11 @@ mod tests {
     }
 
     #[test]
-    fn function_counts_are_read_back() {
+    fn functions_are_read_back() {
         let mut builder = HistoryBuilder::new(1);
         builder.add(0, 0, ok(1, 3));
         builder.add(0, 1, fail(5, 6));
-        builder.add(0, 2, fail(7, 8));
-        let mut history = builder.build();
-        let cause = history.operations[1].cause.as_mut().unwrap();
-        cause.kind = CauseKind::PreconditionFailed;
-
-        let expected = FunctionCounts {
-            function: "add",
-            invoked: 3,
-            ok: 1,
-            rejected: 1,
-        };
-        assert_eq!(function_counts(&metrics(&history)), [expected]);
+        assert_eq!(functions(&metrics(&builder.build())), ["add"]);
     }
 
     #[test]

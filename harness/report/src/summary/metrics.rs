@@ -28,10 +28,7 @@ const PRIORITIES: [Priority; 3] = [Priority::Urgent, Priority::Normal, Priority:
 /// Returns the table of operation outcomes and latencies: a header row, then one row per function.
 /// The table is empty if there were no operations.
 pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
-    let kinds: Vec<&str> = stats::function_counts(metrics)
-        .iter()
-        .map(|counts| counts.function)
-        .collect();
+    let kinds = stats::functions(metrics);
     if kinds.is_empty() {
         return Vec::new();
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::Path;
 
-use swelkie_checkers::stats::{FunctionCounts, function_counts};
+use swelkie_checkers::stats::functions;
 use swelkie_checkers::{AnomalyKind, CauseKind, Metric, Validity};
 use swelkie_engine::journal::{EventType, FaultEvent, HistoryRecord, OperationEvent};
 use swelkie_faults::{FaultEdge, FaultKind};
@@ -130,7 +130,7 @@ fn count(report: &Report, name: &str) -> u64 {
 fn stats(report: &Report) -> Map {
     let mut overall = success_validity(report, "ops");
     let mut by_function = Map::default();
-    for FunctionCounts { function, .. } in function_counts(&report.metrics) {
+    for function in functions(&report.metrics) {
         let prefix = format!("ops.{function}");
         let verdict = success_validity(report, &prefix);
         if verdict != Validity::Valid {
