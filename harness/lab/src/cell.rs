@@ -199,6 +199,9 @@ pub(crate) const STRATEGY: &str = "strategy";
 /// The value that [`Cell::named_conditions`] gives to a limit that is not set.
 const UNLIMITED: &str = "inf";
 
+/// The value of the condition `faults` for a cluster without a fault schedule.
+pub(crate) const NO_FAULTS: &str = "none";
+
 /// A trial with more messages or timer events than this is stopped, and counts as a *message
 /// storm*.
 const MAX_EVENTS: u64 = 200_000_000;
@@ -363,7 +366,7 @@ impl Cell {
             .uplink
             .map_or(UNLIMITED.to_owned(), |rate| rate.to_string());
         let idle = self.idle.map_or(UNLIMITED.to_owned(), format_millis);
-        let faults = self.faults.as_ref().map_or("none", |file| &file.name);
+        let faults = self.faults.as_ref().map_or(NO_FAULTS, |file| &file.name);
 
         vec![
             (STRATEGY, strategy.to_owned()),

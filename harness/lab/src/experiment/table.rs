@@ -10,7 +10,7 @@ use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
 
 use crate::Milestone;
-use crate::cell::STRATEGY;
+use crate::cell::{NO_FAULTS, STRATEGY};
 use crate::effect::{Ineffective, with_mark};
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
@@ -351,6 +351,12 @@ fn describe_cells(cells: &[CellResult]) -> Option<String> {
             Ok(Shape::Total) => "complete graph".to_owned(),
             _ => format!("topology {topology}"),
         });
+    }
+    if lacks_column("faults")
+        && let Some(file) = first.condition("faults")
+        && file != NO_FAULTS
+    {
+        parts.push(format!("faults {file}"));
     }
     if lacks_column(STRATEGY) {
         let mut spec = first.condition(STRATEGY)?.to_owned();

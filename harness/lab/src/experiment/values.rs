@@ -19,7 +19,8 @@ use super::file::Block;
 use super::load::Loader;
 use super::matrix::{Combination, Description};
 use crate::cell::{
-    Cell, CellError, CellTopology, ClockMode, STRATEGY, ScheduleFile, Until, adjacency, node_ids,
+    Cell, CellError, CellTopology, ClockMode, NO_FAULTS, STRATEGY, ScheduleFile, Until, adjacency,
+    node_ids,
 };
 use crate::overlap::SUGGESTED_BROADCASTS;
 use crate::{Origin, PROGRAM_HELP, executable};
@@ -335,7 +336,7 @@ impl<'a> CellParser<'a> {
     }
 
     fn faults(&self) -> Result<Option<ScheduleFile>, Diagnostic> {
-        let Some(name) = self.get("faults").filter(|&name| name != "none") else {
+        let Some(name) = self.get("faults").filter(|&name| name != NO_FAULTS) else {
             return Ok(None);
         };
         let text = self.read("faults", name)?;

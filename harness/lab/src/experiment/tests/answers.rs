@@ -77,6 +77,10 @@ fn conclusion_and_notes_state_what_the_rows_leave_out() {
         ["Each row: 50 trials, complete graph, strategy sample:share=63%."]
     );
 
+    let results = run_cells(&with_restart("0s", "strategy = 'flood'"));
+    let notes = table::notes(&results, &[], &[]);
+    assert!(notes[0].contains(", faults faults.toml"), "{notes:?}");
+
     let results = run("nodes = 5\ntopology = 'star'\nstrategy = 'hub'\nimmune-hubs = '20%'");
     assert_eq!(rows(&results), ["hub | star (only picks hubs)"]);
 }
