@@ -38,19 +38,6 @@ pub(crate) struct TestArguments {
 }
 
 impl TestArguments {
-    /// Returns the arguments for a single run of `spec`, with the default output.
-    pub(crate) fn for_spec(spec: RunSpec) -> TestArguments {
-        TestArguments {
-            flags: TestFlags {
-                spec,
-                ..TestFlags::default()
-            },
-            test_count: None,
-            runner: RunnerArguments::default(),
-            maelstrom: MaelstromFlags::default(),
-        }
-    }
-
     /// Returns the seeds to repeat the test with, starting at `first`, or `None` for a single run.
     /// `default_count` is the number of seeds to use if the arguments give none.
     pub(crate) fn sweep_seeds(&self, first: u64, default_count: usize) -> Option<Seeds> {

@@ -11,7 +11,6 @@ use swelkie_report::summary::safe;
 use swelkie_spec::parse;
 use swelkie_store::archive::Archive;
 
-use crate::arguments::TestArguments;
 use crate::error::usage_error;
 use crate::runs::{self, RunSelector};
 use crate::search::{SearchProgress, regression_command};
@@ -118,9 +117,19 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
 
     // Shrinking discards the files of its trials, so run the result again to store and show it.
     // The regression test is named even if that fails.
-    let status = test::run(&TestArguments::for_spec(shrunk.spec.clone()), harness);
+    let status = show_minimized(&shrunk, harness);
     print_regression_command(&shrunk, harness)?;
     Ok(signals.exit_status().unwrap_or(status?))
+}
+
+/// Executes and stores the minimized run, and prints its summary. Returns its exit status.
+fn show_minimized(shrunk: &Shrunk, harness: &Harness) -> Result<ExitStatus> {
+    let quiet = false;
+    let report = test::execute(&shrunk.spec, harness, quiet)?;
+    if let Some(directory) = report.directory() {
+        search::mark_as_minimized(directory)?;
+    }
+    test::show_summary(report, harness)
 }
 
 /// Prints the commands for the smallest run so far, which is not stored, and for the regression test.
@@ -134,10 +143,10 @@ fn print_commands(shrunk: &Shrunk, harness: &Harness) -> Result<()> {
 }
 
 fn print_regression_command(shrunk: &Shrunk, harness: &Harness) -> Result<()> {
-    print_command(
-        "regression",
-        &regression_command(harness, &shrunk.regression_test),
-    )
+    match &shrunk.regression_test {
+        Some(file) => print_command("regression", &regression_command(harness, file)),
+        None => Ok(()),
+    }
 }
 
 fn print_command(label: &str, command: &str) -> Result<()> {

@@ -63,9 +63,6 @@ pub trait Runner: Sync {
     /// `project`.
     fn regression_test(&self, cause: &str, example: &str, spec: &RunSpec, project: &Path)
     -> String;
-
-    /// Returns the shell command that executes the suite in `file`.
-    fn suite_command(&self, file: &Path) -> String;
 }
 
 /// The ways in which a trial (a run that a search executes) differs from an ordinary run of the

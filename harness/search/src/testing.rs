@@ -100,8 +100,4 @@ impl Runner for Planner {
     fn regression_test(&self, _: &str, _: &str, _: &RunSpec, _: &Path) -> String {
         unreachable!("the test has a finding")
     }
-
-    fn suite_command(&self, _: &Path) -> String {
-        unreachable!("the test has a finding")
-    }
 }

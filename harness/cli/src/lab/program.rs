@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Result;
 use itertools::Itertools as _;
 use rand::RngExt as _;
-use swelkie::internal::{Plan, postpone_html};
+use swelkie::internal::Plan;
 use swelkie::{
     Concurrency, ExitStatus, Harness, InputFile, Keep, LatencyDistribution, LatencyShape, Rate,
     Report, RunError, RunSpec, Seed, TopologyChoice, UsageError, Validity,
@@ -26,12 +26,12 @@ use swelkie_lab::curve::{Program, ProgramError, ProgramRun, Rematch, VALUES_PER_
 use swelkie_lab::threshold::placeholder;
 use swelkie_protocol::units::HumanDuration;
 use swelkie_report::shell::quote;
-use swelkie_report::summary::{Detail, safe, wrapped_summary};
+use swelkie_report::summary::safe;
 use swelkie_store::Watcher;
 
 use super::progress::ExperimentProgress;
 use crate::error::bail_usage;
-use crate::{environment, print, terminal, test};
+use crate::{environment, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
 
@@ -335,15 +335,12 @@ impl FailedRun {
         let quiet = true;
         let report = test::execute(&self.spec, harness, quiet)?;
 
-        let color = terminal::color_on_stdout();
-        let width = terminal::stdout_width().unwrap_or(usize::MAX);
         eprintln!("{}:", safe(&self.to_string()));
-        print(&wrapped_summary(&report, color, width, Detail::Brief))?;
-        postpone_html(report.clone(), harness);
+        let status = test::show_summary(report, harness)?;
 
         // Never report success, even if a nondeterministic program passes this time, because the
         // search has ended without an answer.
-        Ok(report.exit_status.max(ExitStatus::Inconclusive))
+        Ok(status.max(ExitStatus::Inconclusive))
     }
 }
 

@@ -44,6 +44,23 @@ fn repair_is_not_held_to_limits_that_the_failure_was_not_about() {
 }
 
 #[test]
+fn small_run_does_not_become_a_regression_test() {
+    let node = "-w broadcast --builtin broken-never-gossip --seed 1 --no-report";
+    for command in [
+        "test --sim --time-limit 2 --shrink",
+        "hunt --stress-count 1 --fail-fast",
+    ] {
+        let project = Project::new();
+        let first = project.run(&format!("{command} {node}"));
+        assert!(first.stdout.contains("\nregression "), "{first}");
+
+        let second = project.run("shrink");
+        assert_eq!(second.status, 1, "{second}");
+        assert!(!second.stdout.contains("regression"), "{second}");
+    }
+}
+
+#[test]
 fn repair_of_a_missed_limit_keeps_the_faults_and_the_seed() {
     // `flood-retry` misses the first limit without the partition, and the second with other seeds.
     for (limit, schedule) in [

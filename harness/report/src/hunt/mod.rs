@@ -159,7 +159,9 @@ impl HuntFinding {
             out.fact_unwrapped("shrink", &safe(command));
         }
 
-        out.fact_unwrapped("reproduce", &safe(&self.report.run.command));
+        if !self.report.run.command.is_empty() {
+            out.fact_unwrapped("reproduce", &safe(&self.report.run.command));
+        }
         if self.report.spec.recovery > Some(RunSpec::default().recovery().timeout) {
             out.fact("", LONG_RECOVERY);
         }

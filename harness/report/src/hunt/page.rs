@@ -159,7 +159,9 @@ impl HuntFinding {
         if let Some(command) = &self.shrink_command {
             facts.push(Fact::command("shrink", command));
         }
-        facts.push(Fact::command("reproduce", &self.report.run.command));
+        if !self.report.run.command.is_empty() {
+            facts.push(Fact::command("reproduce", &self.report.run.command));
+        }
         if let Some(command) = timeline::command(&self.report) {
             facts.push(Fact::command("timeline", &command));
         }

@@ -22,7 +22,9 @@ use super::ordering::OrderExperiment;
 use super::reruns::as_judged;
 use crate::observer::{Event, Observer, StopWatcher};
 use crate::runner::{Rules, Runner};
-use crate::shrink::{FailingRun, Setup, Shrunk, Trials, save_regression_test, shows_cause};
+use crate::shrink::{
+    FailingRun, Setup, Shrunk, Trials, mark_as_minimized, save_regression_test, shows_cause,
+};
 use crate::swarm::{Stage, Swarm};
 use crate::trial::lock;
 use crate::trial::{Limit, run_parallel, run_trial};
@@ -153,7 +155,8 @@ impl Investigator<'_> {
 
         // The number keeps the names distinct, because several groups can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, slug(cause));
-        let (shrunk, error) = self.shrink(group, limit, self.directory.join(file_name))?;
+        let regression_test = self.directory.join(file_name);
+        let (shrunk, error) = self.shrink(group, limit)?;
         if let Some(error) = error {
             hunt.record_error(&error);
         }
@@ -168,7 +171,7 @@ impl Investigator<'_> {
             return Ok(());
         }
 
-        self.save_test(&group.failure, &shrunk.original, &shrunk.regression_test)?;
+        self.save_test(&group.failure, &shrunk.original, &regression_test)?;
         let (report, symptoms) = self.store(group, &shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
             (self.unstored_report(&shrunk), BTreeMap::new())
@@ -208,7 +211,7 @@ impl Investigator<'_> {
             minimized_size: shrunk.minimized.to_string(),
             is_minimized: shrunk.is_complete,
             is_confirmed: shrunk.is_confirmed,
-            regression_test: shrunk.regression_test,
+            regression_test,
             report,
             found_after: group.found_after,
             needs_optional_fault: has_optional_fault && shrunk.is_complete,
@@ -264,6 +267,9 @@ impl Investigator<'_> {
             Some(evidence) => {
                 let spec = group.failure.reproducing(&evidence.spec);
                 let mut report = evidence.store(spec.clone(), self.runner)?;
+                if let Some(directory) = &report.run.directory {
+                    mark_as_minimized(directory)?;
+                }
                 self.runner.present(&spec, &mut report)?;
                 report
             }
@@ -282,12 +288,10 @@ impl Investigator<'_> {
     }
 
     /// Returns the report of the minimized run when its files are not stored. If not even its inputs
-    /// can be stored, the reproduce command in the report executes the regression test.
+    /// can be stored, the report has no command that reproduces it.
     fn unstored_report(&self, shrunk: &Shrunk) -> Report {
         let mut report = shrunk.minimized.report.clone();
-        report.run.command = shrunk
-            .save_command(self.runner)
-            .unwrap_or_else(|_| self.runner.suite_command(&shrunk.regression_test));
+        report.run.command = shrunk.save_command(self.runner).unwrap_or_default();
         report.run.directory = None;
         report
     }
@@ -296,7 +300,6 @@ impl Investigator<'_> {
         &self,
         group: &FailureGroup,
         limit: Limit,
-        file: PathBuf,
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = group.first_run;
         let drawn = self.swarm.draw(self.stages[run.stage], run.seed).spec;
@@ -315,7 +318,7 @@ impl Investigator<'_> {
             self.observer,
         );
         trials.long_recovery = group.failure.outlasted_recovery;
-        Ok(Shrunk::find(original, trials, file))
+        Ok(Shrunk::find(original, trials))
     }
 
     /// Tests whether a minimized run needs reordering, for at most this `time`.

@@ -48,6 +48,8 @@ pub(super) use trials::{Trials, shows_cause};
 
 /// The file name of the regression test, in the directory of the original run.
 const REGRESSION_TEST: &str = "regression.toml";
+/// The name of an empty file, which marks the directory of a run that is a result of shrinking.
+const MINIMIZED: &str = "minimized";
 
 /// The longest time for shrinking, unless the user has set a budget.
 pub(super) const MAX_SHRINKING_TIME: Duration = Duration::from_secs(300);
@@ -134,6 +136,7 @@ pub struct StoredFailure<'a> {
 }
 
 /// Reproduces a stored run, saves it as `regression.toml` in the run's directory, and minimizes it.
+/// Saves no test if the run is [already a result of shrinking](mark_as_minimized).
 ///
 /// # Errors
 /// Returns an error if the failure cannot be reproduced, or if the harness fails.
@@ -168,11 +171,16 @@ pub fn shrink(
         });
     };
 
-    let file = relative_to_current_dir(run.directory).join(REGRESSION_TEST);
-    save_regression_test(&original, run.cause, &file, &run.project, runner)
-        .map_err(RunError::from)?;
+    let mut regression_test = None;
+    if !run.directory.join(MINIMIZED).exists() {
+        let file = relative_to_current_dir(run.directory).join(REGRESSION_TEST);
+        save_regression_test(&original, run.cause, &file, &run.project, runner)
+            .map_err(RunError::from)?;
+        regression_test = Some(file);
+    }
 
-    let (shrunk, error) = Shrunk::find(original, trials, file);
+    let (mut shrunk, error) = Shrunk::find(original, trials);
+    shrunk.regression_test = regression_test;
     match error {
         Some(error) => Err(ShrinkError::Aborted {
             error,
@@ -180,6 +188,15 @@ pub fn shrink(
         }),
         None => Ok(shrunk),
     }
+}
+
+/// Marks the run in `directory` as a result of shrinking. The user may shrink it further, but it
+/// must not become a regression test, which a repaired program could fail.
+///
+/// # Errors
+/// Returns an error if the directory is not writable.
+pub fn mark_as_minimized(directory: &Path) -> io::Result<()> {
+    regular_file::write(&directory.join(MINIMIZED), "")
 }
 
 /// Returns the setup of a stored run, with the faults that it had, whether scheduled or random.
@@ -215,8 +232,9 @@ pub struct Shrunk {
     pub minimized: FailingRun,
     /// The specification of the minimized run.
     pub spec: RunSpec,
-    /// The path of a self-contained suite file that repeats the original run.
-    pub regression_test: PathBuf,
+    /// The path of a self-contained suite file that repeats the original run, if [`shrink`] has
+    /// saved one.
+    pub regression_test: Option<PathBuf>,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_complete: bool,
     /// `false` if there was no time to repeat the minimized run with as long a wait as the original
@@ -228,14 +246,10 @@ pub struct Shrunk {
 }
 
 impl Shrunk {
-    /// Shrinks `original`. The caller writes the file `regression_test`.
+    /// Shrinks `original`.
     ///
     /// Also returns the error that stopped shrinking, if any.
-    pub(super) fn find(
-        original: FailingRun,
-        mut trials: Trials,
-        regression_test: PathBuf,
-    ) -> (Shrunk, Option<RunError>) {
+    pub(super) fn find(original: FailingRun, mut trials: Trials) -> (Shrunk, Option<RunError>) {
         let start = trials.prepare(&original);
         let mut smaller = shrinker::shrink(&trials, &start);
         let mut is_complete = !trials.should_stop();
@@ -264,12 +278,12 @@ impl Shrunk {
 
         let minimized = smaller.unwrap_or_else(|| original.clone());
 
-        // Give the result the long recovery time. With the short one of the trials, a corrected node
-        // could still fail it, and shrinking it again could end with a run whose nodes are only slow.
+        // Give the result the long recovery time. With the short one of the trials, shrinking it again
+        // could end with a run whose nodes are only slow.
         let shrunk = Shrunk {
             cause: trials.cause.to_owned(),
             spec: trials.patient_spec(&minimized.setup),
-            regression_test,
+            regression_test: None,
             original,
             minimized,
             is_complete: is_complete && is_confirmed,

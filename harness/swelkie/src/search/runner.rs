@@ -7,7 +7,6 @@ use std::time::Duration;
 use swelkie_drivers::scratch;
 use swelkie_faults::ResolvedFaults;
 use swelkie_report::render::{self, REPORT};
-use swelkie_report::shell::quote;
 use swelkie_search::{Rules, Runner, UnconfirmedRun};
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::archive::Archive;
@@ -112,9 +111,5 @@ impl Runner for Harness {
         project: &Path,
     ) -> String {
         regression_test(cause, example, spec, project)
-    }
-
-    fn suite_command(&self, file: &Path) -> String {
-        format!("{} suite {}", quote(&self.program), quote(file))
     }
 }

@@ -719,7 +719,7 @@ fn regression_test_is_the_same_if_shrinking_stops_early() {
     let observers: [&dyn Observer; 2] = [&(), &OneStep::default()];
     let [finished, stopped] = observers.map(|observer| {
         let shrunk = search::shrink(&stored, &options.harness, &options.search, observer).unwrap();
-        let test = std::fs::read_to_string(&shrunk.regression_test).unwrap();
+        let test = std::fs::read_to_string(shrunk.regression_test.unwrap()).unwrap();
         (shrunk.is_complete, test)
     });
     assert!(finished.0 && !stopped.0);
