@@ -322,7 +322,7 @@ fn check_read_dependencies(
     let conclusion = "so isolation was not tested; a node that stores nothing behaves the same way";
 
     // If few reads could have seen another transaction's write, add a warning instead of making the
-    // verdict unknown. A short history, as in a regression test, may not need such a read to show
+    // verdict unknown. A short history, as in a minimized run, may not need such a read to show
     // its bug.
     let misses = analysis.count_misses_if_unshared(committed, |id| id);
     if misses < MIN_MISSES {

@@ -26,7 +26,8 @@ Examples:
 Swelkie tries smaller and smaller runs, and keeps the smallest that still fails for the same reason.
 If the run was live, Swelkie first tries to repeat the failure in simulation, which is faster. The
 small run explains the failure. The original run is saved as a test, in the file regression.toml in
-its directory. You can commit that file, and run it with `swelkie suite`.
+its directory. You can commit that file, and run it with `swelkie suite`. If you shrink a small run
+further, you get no new test.
 
 Exit status: 1 the failure was reproduced, 254 it was not, 255 Swelkie failed, 130 or 143
 interrupted.";

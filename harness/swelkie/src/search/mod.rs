@@ -46,7 +46,7 @@ pub use swelkie_search::{
 /// [environment](crate::stored::stored_harness).
 ///
 /// The result fails with the most important cause of the run. The original run is written as a suite
-/// file, `regression.toml` in the run's directory.
+/// file, `regression.toml` in the run's directory, unless it is itself a result of shrinking.
 ///
 /// # Errors
 /// Returns an error if the run is not invalid, if its failure cannot be reproduced, or if the
