@@ -11,8 +11,7 @@ use swelkie_protocol::json::Str;
 
 /// Returns a hash that is equal for copies of a body, or `None` for a reply, an error or a
 /// malformed body.
-#[must_use]
-pub fn fingerprint(body: &[u8]) -> Option<u64> {
+pub(super) fn fingerprint(body: &[u8]) -> Option<u64> {
     let mut fields: BTreeMap<Str, &RawValue> = serde_json::from_slice(body).ok()?;
 
     let is_reply = fields
