@@ -19,7 +19,9 @@ TICK_SECONDS = 0.25
 
 
 def log(text):
-    print(text, file=sys.stderr, flush=True)
+    # With PYTHONUNBUFFERED, `print` writes the newline separately, and a tick could come in between.
+    sys.stderr.write(text + "\n")
+    sys.stderr.flush()
 
 
 def agree(key, value):
