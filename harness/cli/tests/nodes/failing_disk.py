@@ -11,6 +11,7 @@
 
 With `calls`, it instead tries every call that writes, and logs the results as JSON on `add`.
 """
+import ctypes
 import errno
 import json
 import os
@@ -21,6 +22,7 @@ import time
 MODE = sys.argv[1]
 STARTED = time.monotonic()
 DATA = b"0123456789"
+RWF_DSYNC = 2
 
 
 def on_error():
@@ -80,18 +82,29 @@ def pipe_with_data():
     return reader
 
 
+def call_libc(name, *arguments):
+    """Calls a function of the C library. Some builds of Python lack the newer ones in `os`."""
+    result = getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments)
+    if result < 0:
+        raise OSError(ctypes.get_errno(), name)
+    return result
+
+
 def try_calls():
     source = os.open("source", os.O_RDONLY)
     buffers = [DATA[:3], b"", DATA[3:]]
+    vector = (ctypes.c_void_p * 2)(ctypes.cast(DATA, ctypes.c_void_p), len(DATA))
+    start = ctypes.c_long(0)
+    plenty = ctypes.c_size_t(1 << 30)
     calls = {
         "write": lambda fd: os.write(fd, DATA),
         "pwrite": lambda fd: os.pwrite(fd, DATA, 0),
         "writev": lambda fd: os.writev(fd, buffers),
         "pwritev": lambda fd: os.pwritev(fd, buffers, 0),
-        "pwritev2": lambda fd: os.pwritev(fd, buffers, 0, os.RWF_DSYNC),
+        "pwritev2": lambda fd: call_libc("pwritev2", fd, vector, 1, start, RWF_DSYNC),
         "sendfile": lambda fd: os.sendfile(fd, source, 0, 1 << 30),
-        "copy_file_range": lambda fd: os.copy_file_range(source, fd, 1 << 30, 0),
-        "splice": lambda fd: os.splice(pipe_with_data(), fd, len(DATA)),
+        "copy_file_range": lambda fd: call_libc("copy_file_range", source, None, fd, None, plenty, 0),
+        "splice": lambda fd: call_libc("splice", pipe_with_data(), None, fd, None, ctypes.c_size_t(len(DATA)), 0),
     }
     results = {}
     for name, call in calls.items():

@@ -16,6 +16,7 @@ import threading
 MECHANISM = sys.argv[1]
 SYNCS = sys.argv[2:] != ["nosync"]
 SIZE = 4096
+RWF_DSYNC = 2  # Some builds of Python lack this constant in `os`.
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -219,7 +220,7 @@ class UncheckedAio(Plain):
         pwrite = 1
         context = ctypes.c_ulong()
         data = ctypes.create_string_buffer(encode(mask))
-        fields = (0, 0, os.RWF_DSYNC, pwrite, 0, self.fd, ctypes.addressof(data), SIZE)
+        fields = (0, 0, RWF_DSYNC, pwrite, 0, self.fd, ctypes.addressof(data), SIZE)
         request = ctypes.create_string_buffer(struct.pack("QIIHhIQQ", *fields), 64)
         libc.syscall(io_setup, 1, ctypes.byref(context))
         libc.syscall(io_submit, context, 1, ctypes.byref(ctypes.pointer(request)))
