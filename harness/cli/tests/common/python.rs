@@ -47,3 +47,18 @@ fn create(environment: &Path) {
         let _ = fs::rename(staging.path(), environment);
     }
 }
+
+/// The README asks for Python 3.9, but CI has a newer one, which would accept a `match` statement.
+#[test]
+fn test_nodes_have_the_syntax_of_python_3_9() {
+    let script = "\
+import ast, pathlib, sys
+for path in pathlib.Path(sys.argv[1]).rglob('*.py'):
+    ast.parse(path.read_bytes(), str(path), feature_version=(3, 9))";
+    let output = Command::new("python3")
+        .args(["-c", script])
+        .arg(super::nodes_directory())
+        .output()
+        .expect("failed to start python3");
+    assert!(output.status.success(), "{}", super::text(&output.stderr));
+}

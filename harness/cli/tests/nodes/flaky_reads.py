@@ -7,27 +7,26 @@ workload, code = sys.argv[1], int(sys.argv[2])
 
 
 def handle(body):
-    match body["type"]:
-        case "add" | "broadcast":
-            values.extend(body[field] for field in ("element", "delta", "message") if field in body)
-        case "read" if workload == "broadcast":
-            return {"messages": values}
-        case "read":
-            return {"value": values if workload == "g-set" else sum(values)}
-        case "send":
-            lists[body["key"]].append(body["msg"])
-            return {"offset": len(lists[body["key"]]) - 1}
-        case "poll":
-            return {"msgs": {key: list(enumerate(lists[key]))[offset : offset + 1] for key, offset in body["offsets"].items()}}
-        case "list_committed_offsets":
-            return {"offsets": {}}
-        case "txn":
-            for step in body["txn"]:
-                if step[0] == "r":
-                    step[2] = list(lists[step[1]])
-                else:
-                    lists[step[1]].append(step[2])
-            return {"txn": body["txn"]}
+    if body["type"] in ("add", "broadcast"):
+        values.extend(body[field] for field in ("element", "delta", "message") if field in body)
+    elif body["type"] == "read" and workload == "broadcast":
+        return {"messages": values}
+    elif body["type"] == "read":
+        return {"value": values if workload == "g-set" else sum(values)}
+    elif body["type"] == "send":
+        lists[body["key"]].append(body["msg"])
+        return {"offset": len(lists[body["key"]]) - 1}
+    elif body["type"] == "poll":
+        return {"msgs": {key: list(enumerate(lists[key]))[offset : offset + 1] for key, offset in body["offsets"].items()}}
+    elif body["type"] == "list_committed_offsets":
+        return {"offsets": {}}
+    elif body["type"] == "txn":
+        for step in body["txn"]:
+            if step[0] == "r":
+                step[2] = list(lists[step[1]])
+            else:
+                lists[step[1]].append(step[2])
+        return {"txn": body["txn"]}
     return {}
 
 

@@ -15,19 +15,18 @@ def send(dest, body):
 
 def serve(request):
     """Executes a request, and returns the fields of its reply."""
-    match request["type"]:
-        case "send":
-            log = logs.setdefault(request["key"], [])
-            log.append([len(log), request["msg"]])
-            return {"offset": len(log) - 1}
-        case "poll":
-            starts = request["offsets"].items()
-            return {"msgs": {key: logs.get(key, [])[start:] for key, start in starts}}
-        case "commit_offsets":
-            for key, offset in request["offsets"].items():
-                committed[key] = max(offset, committed.get(key, 0))
-        case "list_committed_offsets":
-            return {"offsets": {key: committed[key] for key in request["keys"] if key in committed}}
+    if request["type"] == "send":
+        log = logs.setdefault(request["key"], [])
+        log.append([len(log), request["msg"]])
+        return {"offset": len(log) - 1}
+    elif request["type"] == "poll":
+        starts = request["offsets"].items()
+        return {"msgs": {key: logs.get(key, [])[start:] for key, start in starts}}
+    elif request["type"] == "commit_offsets":
+        for key, offset in request["offsets"].items():
+            committed[key] = max(offset, committed.get(key, 0))
+    elif request["type"] == "list_committed_offsets":
+        return {"offsets": {key: committed[key] for key in request["keys"] if key in committed}}
     return {}
 
 

@@ -25,27 +25,26 @@ def reply(request, **fields):
 def handle(message):
     global node_id, peers
     body = message["body"]
-    match body["type"]:
-        case "init":
-            node_id = body["node_id"]
-            peers = [peer for peer in body["node_ids"] if peer != node_id]
-            added[node_id] = []
-            reply(message)
-        case "add":
-            added[node_id].append(body.get("delta", body.get("element")))
-            reply(message)
-        case "read":
-            reads[next(ids)] = (message, set(peers))
-        case "get":
-            reply(message, added=added[node_id])
-        case "get_ok" if body["in_reply_to"] in reads:
-            added[message["src"]] = max(body["added"], added.get(message["src"], []), key=len)
-            request, missing = reads[body["in_reply_to"]]
-            missing.discard(message["src"])
-            if not missing:
-                del reads[body["in_reply_to"]]
-                values = sum(added.values(), [])
-                reply(request, value=values if WORKLOAD == "g-set" else sum(values))
+    if body["type"] == "init":
+        node_id = body["node_id"]
+        peers = [peer for peer in body["node_ids"] if peer != node_id]
+        added[node_id] = []
+        reply(message)
+    elif body["type"] == "add":
+        added[node_id].append(body.get("delta", body.get("element")))
+        reply(message)
+    elif body["type"] == "read":
+        reads[next(ids)] = (message, set(peers))
+    elif body["type"] == "get":
+        reply(message, added=added[node_id])
+    elif body["type"] == "get_ok" and body["in_reply_to"] in reads:
+        added[message["src"]] = max(body["added"], added.get(message["src"], []), key=len)
+        request, missing = reads[body["in_reply_to"]]
+        missing.discard(message["src"])
+        if not missing:
+            del reads[body["in_reply_to"]]
+            values = sum(added.values(), [])
+            reply(request, value=values if WORKLOAD == "g-set" else sum(values))
 
 
 ids = itertools.count()

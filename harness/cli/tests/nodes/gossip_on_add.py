@@ -17,20 +17,19 @@ def send(source, dest, **body):
 for line in sys.stdin:
     request = json.loads(line)
     node, sender, body = request["dest"], request["src"], request["body"]
-    match body["type"]:
-        case "init":
-            peers = [peer for peer in body["node_ids"] if peer != node]
-            send(node, sender, type="init_ok", in_reply_to=body["msg_id"])
-        case "add":
-            elements.add(body["element"])
-            for peer in peers:
-                send(node, peer, type="state", elements=sorted(elements))
-            send(node, sender, type="add_ok", in_reply_to=body["msg_id"])
-        case "read":
-            send(node, sender, type="read_ok", in_reply_to=body["msg_id"], value=sorted(elements))
-            for peer in peers if "pull" in sys.argv else []:
-                send(node, peer, type="pull")
-        case "pull":
-            send(node, sender, type="state", elements=sorted(elements))
-        case "state":
-            elements.update(body["elements"])
+    if body["type"] == "init":
+        peers = [peer for peer in body["node_ids"] if peer != node]
+        send(node, sender, type="init_ok", in_reply_to=body["msg_id"])
+    elif body["type"] == "add":
+        elements.add(body["element"])
+        for peer in peers:
+            send(node, peer, type="state", elements=sorted(elements))
+        send(node, sender, type="add_ok", in_reply_to=body["msg_id"])
+    elif body["type"] == "read":
+        send(node, sender, type="read_ok", in_reply_to=body["msg_id"], value=sorted(elements))
+        for peer in peers if "pull" in sys.argv else []:
+            send(node, peer, type="pull")
+    elif body["type"] == "pull":
+        send(node, sender, type="state", elements=sorted(elements))
+    elif body["type"] == "state":
+        elements.update(body["elements"])

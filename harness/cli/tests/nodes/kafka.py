@@ -12,23 +12,22 @@ listings = 0
 
 def misread(entries, key, start):
     """Apply a mistake with offsets to the correct reply to a poll."""
-    match behavior:
-        case "exclusive":
-            return entries[1:]
-        case "omits-last":
-            return entries[:-1]
-        case "hides-newest" if start > 0 and len(entries) == 1:
-            return []
-        case "finds-nothing":
-            return []
-        case "renumbers":
-            return [[offset - start, msg] for offset, msg in entries]
-        case "swaps":
-            return [[msg, offset] for offset, msg in entries]
-        case "ignores-start":
-            return list(enumerate(logs.get(key, [])))
-        case "hides-committed":
-            return [[offset, msg] for offset, msg in entries if offset > committed.get(key, -1)]
+    if behavior == "exclusive":
+        return entries[1:]
+    elif behavior == "omits-last":
+        return entries[:-1]
+    elif behavior == "hides-newest" and start > 0 and len(entries) == 1:
+        return []
+    elif behavior == "finds-nothing":
+        return []
+    elif behavior == "renumbers":
+        return [[offset - start, msg] for offset, msg in entries]
+    elif behavior == "swaps":
+        return [[msg, offset] for offset, msg in entries]
+    elif behavior == "ignores-start":
+        return list(enumerate(logs.get(key, [])))
+    elif behavior == "hides-committed":
+        return [[offset, msg] for offset, msg in entries if offset > committed.get(key, -1)]
     return entries
 
 

@@ -36,27 +36,26 @@ def execute(body, store):
     if node == options.empty and written < first_request:
         value = None
 
-    match body["type"]:
-        case "read" | "cas" if value is None:
-            return error(20)
-        case "read":
-            return {"value": value}
-        case "cas" if value != body["from"]:
-            return error(22)
-        case "cas" | "write":
-            store[key] = (body.get("to", body.get("value")), time.time())
-            return {}
-        case "send":
-            log = (value or []) + [body["msg"]]
-            store[key] = (log, time.time())
-            return {"offset": len(log) - 1}
-        case "poll":
-            logs = {key: list(enumerate(store.get(key, [[]])[0])) for key in body["offsets"]}
-            return {"msgs": {key: logs[key][first:] for key, first in body["offsets"].items()}}
-        case "list_committed_offsets":
-            return {"offsets": {}}
-        case "commit_offsets":
-            return {}
+    if body["type"] in ("read", "cas") and value is None:
+        return error(20)
+    elif body["type"] == "read":
+        return {"value": value}
+    elif body["type"] == "cas" and value != body["from"]:
+        return error(22)
+    elif body["type"] in ("cas", "write"):
+        store[key] = (body.get("to", body.get("value")), time.time())
+        return {}
+    elif body["type"] == "send":
+        log = (value or []) + [body["msg"]]
+        store[key] = (log, time.time())
+        return {"offset": len(log) - 1}
+    elif body["type"] == "poll":
+        logs = {key: list(enumerate(store.get(key, [[]])[0])) for key in body["offsets"]}
+        return {"msgs": {key: logs[key][first:] for key, first in body["offsets"].items()}}
+    elif body["type"] == "list_committed_offsets":
+        return {"offsets": {}}
+    elif body["type"] == "commit_offsets":
+        return {}
     return error(10)
 
 

@@ -52,37 +52,39 @@ class Store:
         self.ids = itertools.count()
 
     def handle(self, body):
-        match body:
-            case {"type": "echo", "echo": payload}:
-                return {"echo": payload}
-            case {"type": "generate"}:
-                return {"id": next(self.ids)}
-            case {"type": "add", "element": element}:
-                self.elements.append(element)
-            case {"type": "add", "delta": delta}:
-                self.total += delta
-            case {"type": "write", "key": key, "value": value}:
-                self.registers[key] = value
-            case {"type": "read" | "cas", "key": key} if key not in self.registers:
-                return {"type": "error", "code": options.missing}
-            case {"type": "cas", "key": key, "from": expected, "to": value}:
-                if self.registers[key] != expected:
-                    return {"type": "error", "code": 22}
-                self.registers[key] = value
-            case {"type": "read", "key": key}:
-                return {"value": self.registers[key]}
-            case {"type": "read"}:
-                return {"value": self.total if options.counter else self.elements}
-            case {"type": "txn", "txn": steps}:
-                return {"txn": [self.execute(*step) for step in steps]}
-            case {"type": "send", "key": key, "msg": message}:
-                self.logs[key].append(message)
-                return {"offset": len(self.logs[key]) - 1}
-            case {"type": "poll", "offsets": offsets}:
-                logs = {key: list(enumerate(self.logs[key]))[first:] for key, first in offsets.items()}
-                return {"msgs": logs}
-            case {"type": "list_committed_offsets"}:
-                return {"offsets": {}}
+        kind = body["type"]
+        key = body.get("key")
+        if kind == "echo":
+            return {"echo": body["echo"]}
+        elif kind == "generate":
+            return {"id": next(self.ids)}
+        elif kind == "add" and "element" in body:
+            self.elements.append(body["element"])
+        elif kind == "add":
+            self.total += body["delta"]
+        elif kind == "write":
+            self.registers[key] = body["value"]
+        elif kind == "read" and key is None:
+            return {"value": self.total if options.counter else self.elements}
+        elif kind in ("read", "cas") and key not in self.registers:
+            return {"type": "error", "code": options.missing}
+        elif kind == "cas":
+            if self.registers[key] != body["from"]:
+                return {"type": "error", "code": 22}
+            self.registers[key] = body["to"]
+        elif kind == "read":
+            return {"value": self.registers[key]}
+        elif kind == "txn":
+            return {"txn": [self.execute(*step) for step in body["txn"]]}
+        elif kind == "send":
+            self.logs[key].append(body["msg"])
+            return {"offset": len(self.logs[key]) - 1}
+        elif kind == "poll":
+            offsets = body["offsets"]
+            logs = {key: list(enumerate(self.logs[key]))[first:] for key, first in offsets.items()}
+            return {"msgs": logs}
+        elif kind == "list_committed_offsets":
+            return {"offsets": {}}
         return {}
 
     def execute(self, action, key, value):

@@ -19,23 +19,22 @@ for line in sys.stdin:
     message = json.loads(line)
     src, body = message["src"], message["body"]
     reply = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id")}
-    match body["type"]:
-        case "init":
-            node_id = body["node_id"]
-            peers = [peer for peer in body["node_ids"] if peer != node_id]
-        case "topology":
-            neighbors = body["topology"][node_id]
-        case "broadcast":
-            time.sleep(delay)
-            if body["message"] not in seen:
-                seen.append(body["message"])
-            for neighbor in neighbors:
-                send(neighbor, {"type": "broadcast", "message": body["message"]})
-        case "add":
-            for peer in peers:
-                send(peer, {"type": "add", "delta": body["delta"]})
-        case "read":
-            reply.update({"messages": seen} if neighbors else {"value": 0})
+    if body["type"] == "init":
+        node_id = body["node_id"]
+        peers = [peer for peer in body["node_ids"] if peer != node_id]
+    elif body["type"] == "topology":
+        neighbors = body["topology"][node_id]
+    elif body["type"] == "broadcast":
+        time.sleep(delay)
+        if body["message"] not in seen:
+            seen.append(body["message"])
+        for neighbor in neighbors:
+            send(neighbor, {"type": "broadcast", "message": body["message"]})
+    elif body["type"] == "add":
+        for peer in peers:
+            send(peer, {"type": "add", "delta": body["delta"]})
+    elif body["type"] == "read":
+        reply.update({"messages": seen} if neighbors else {"value": 0})
     if "msg_id" in body:
         send(src, reply)
     sys.stdout.flush()

@@ -39,20 +39,19 @@ for line in sys.stdin:
     src, body = message["src"], message["body"]
     reply = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id")}
     with lock:
-        match body["type"]:
-            case "init":
-                node_id, nodes = body["node_id"], body["node_ids"]
-                threading.Thread(target=gossip, daemon=True).start()
-            case "add":
-                counts[node_id] = counts.get(node_id, 0) + body["delta"]
-                store()
-            case "read":
-                reply["value"] = sum(counts.values())
-            case "counts":
-                remote = body["counts"]
-                if bug == "wrong-merge":
-                    counts = max(counts, remote, key=lambda state: sum(state.values()))
-                else:
-                    counts = {node: max(counts.get(node, 0), remote.get(node, 0)) for node in counts | remote}
-                continue
+        if body["type"] == "init":
+            node_id, nodes = body["node_id"], body["node_ids"]
+            threading.Thread(target=gossip, daemon=True).start()
+        elif body["type"] == "add":
+            counts[node_id] = counts.get(node_id, 0) + body["delta"]
+            store()
+        elif body["type"] == "read":
+            reply["value"] = sum(counts.values())
+        elif body["type"] == "counts":
+            remote = body["counts"]
+            if bug == "wrong-merge":
+                counts = max(counts, remote, key=lambda state: sum(state.values()))
+            else:
+                counts = {node: max(counts.get(node, 0), remote.get(node, 0)) for node in counts | remote}
+            continue
         send(src, **reply)
