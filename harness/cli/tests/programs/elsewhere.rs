@@ -28,6 +28,13 @@ fn in_docker(project: &Project) -> String {
     format!("WRAP='./node {DOCKER} --';")
 }
 
+/// Returns a shell command that creates a `directory`, and exits if that fails. The command uses
+/// Python, because some versions of `mkdir` look for the directory, and then make no attempt.
+fn create_or_exit(directory: impl AsRef<Path>) -> String {
+    let directory = quote(directory.as_ref());
+    format!("python3 -c 'import os, sys; os.mkdir(sys.argv[1])' {directory} || exit 1")
+}
+
 #[track_caller]
 fn assert_contains(printed: &str, expected: &str) {
     assert!(printed.contains(expected), "{printed}");
@@ -177,7 +184,7 @@ fn paths_without_namespaces_have_a_fixed_length_and_are_reused() {
 fn nodes_are_not_blamed_for_sharing_a_host() {
     let file = format!("/dev/shm/elsewhere-test-{}", std::process::id());
     for (commands, status, expected) in [
-        (format!("mkdir {file} || exit 1"), 2, "does not prove a bug"),
+        (create_or_exit(&file), 2, "does not prove a bug"),
         (
             format!("cat {file}; echo >&2 > {file}"),
             2,
@@ -205,8 +212,7 @@ fn nodes_are_not_blamed_for_sharing_a_host() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_is_not_blamed_for_what_another_run_left_in_a_shared_directory() {
     let leftover = tempfile::tempdir_in("/dev/shm").unwrap();
-    let commands = format!("mkdir {} || exit 1", quote(leftover.path()));
-    let project = project(&commands, "echo");
+    let project = project(&create_or_exit(leftover.path()), "echo");
     let docker = in_docker(&project);
 
     let printed = project.expect(2, &format!("{docker} {TEST} --bin ci/node.sh"));
