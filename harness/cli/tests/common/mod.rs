@@ -10,6 +10,8 @@ mod python;
 pub(crate) mod runtimes;
 
 use std::ffi::{OsStr, OsString};
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -278,6 +280,12 @@ impl Run {
 /// in a script or a command line.
 pub(crate) fn binary() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_swelkie"))
+}
+
+/// Writes an executable shell script.
+pub(crate) fn write_script(path: &Path, commands: &str) {
+    std::fs::write(path, format!("#!/bin/sh\n{commands}\n")).expect("failed to write the script");
+    std::fs::set_permissions(path, Permissions::from_mode(0o755)).expect("the script should exist");
 }
 
 /// Returns the shell word for a program under `tests/nodes`.

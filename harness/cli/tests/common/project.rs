@@ -1,11 +1,10 @@
 //! A temporary directory that stands for a user's project, in which tests run commands.
 
 use std::fmt;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{binary, printed_arguments, quote, split_words, swelkie, text};
+use super::{binary, printed_arguments, quote, split_words, swelkie, text, write_script};
 
 pub(crate) struct Project {
     directory: tempfile::TempDir,
@@ -39,8 +38,9 @@ impl Project {
 
     /// Writes an executable shell script.
     pub(crate) fn write_script(&self, name: &str, commands: &str) {
-        self.write(name, &format!("#!/bin/sh\n{commands}\n"));
-        fs::set_permissions(self.path(name), Permissions::from_mode(0o755)).unwrap();
+        let path = self.path(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        write_script(&path, commands);
     }
 
     /// Writes a program that runs a `builtin` node.

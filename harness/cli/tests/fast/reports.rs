@@ -5,7 +5,6 @@
 //! interaction.
 
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use swelkie_store::archive::{Archive, Window};
 use swelkie_store::report::{Report, Warning, WarningKind};
 
 use crate::common::project::Project;
-use crate::common::{OPENER, Run, program, quote, redact, swelkie, text};
+use crate::common::{OPENER, Run, eventually, program, quote, redact, swelkie, text, write_script};
 
 /// JSON strings with which a node could try to inject markup or control characters.
 const HOSTILE: [&str; 5] = [
@@ -490,16 +489,16 @@ fn report_command_writes_file_and_validates_arguments() {
     let mut messages = vec![text(&output.stderr)];
     assert!(directory.join("part.html").exists());
 
-    // Use `rm` as the browser, so that the file's removal shows that it was opened.
-    symlink("/bin/rm", directory.join(OPENER)).unwrap();
+    // This browser empties the file, which shows that the file was opened.
+    write_script(&directory.join(OPENER), r#": > "$1""#);
     let mut open = program();
     open.args(["report", "--out", "part.html", "--open"])
         .current_dir(directory)
         .env("PATH", directory);
     assert!(open.status().unwrap().success());
-    while directory.join("part.html").exists() {
-        std::thread::yield_now();
-    }
+    eventually("the browser has opened the report", || {
+        fs::read(directory.join("part.html")).unwrap().is_empty()
+    });
 
     for arguments in [
         &["report", "nowhere"][..],

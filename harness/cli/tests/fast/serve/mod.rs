@@ -16,7 +16,7 @@ use swelkie_protocol::Seed;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
 
 use crate::common::project::Project;
-use crate::common::{OPENER, program, redact, set_signal_action, text};
+use crate::common::{OPENER, program, redact, set_signal_action, text, write_script};
 use client::{Server, only_run, wait_for};
 
 /// Simulates a run in `store` and returns its directory.
@@ -178,6 +178,7 @@ fn pagination_lists_each_run_once() {
         };
         let (next, _) = next.split_once('"').expect("an address");
         path = next.replace("&amp;", "&");
+        assert!(seen.len() <= 250, "the pages repeat");
     }
     let expected: Vec<String> = (0..250)
         .rev()
@@ -692,8 +693,8 @@ fn reports_startup_errors_and_warnings() {
     let invalid = listen("nowhere").output().expect("swelkie should start");
     assert_eq!(invalid.status.code(), Some(254));
     messages.push(text(&invalid.stderr));
-    // Use `true` as a browser that does nothing.
-    symlink("/usr/bin/true", directory.path().join(OPENER)).unwrap();
+    // This browser does nothing.
+    write_script(&directory.path().join(OPENER), "exit 0");
     let mut open = listen("0.0.0.0:0")
         .arg("--open")
         .env("PATH", directory.path())
