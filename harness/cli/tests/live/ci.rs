@@ -4,7 +4,6 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
 
 use roxmltree::Document;
 use rustix::process::{Pid, Signal, kill_process};
@@ -264,10 +263,10 @@ fn interrupted_series_keeps_completed_cases() {
         let mut child = command.stdout(Stdio::null()).spawn().unwrap();
         let file = directory.path().join("all.xml");
         let has_case = || fs::read_to_string(&file).is_ok_and(|xml| xml.contains("· seed"));
-        while !has_case() {
+        eventually("the file has a test case", || {
             assert!(child.try_wait().unwrap().is_none(), "swelkie exited early");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+            has_case()
+        });
         kill_process(Pid::from_child(&child), Signal::INT).unwrap();
         let output = child.wait_with_output().unwrap();
         assert_eq!(

@@ -8,12 +8,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Output, Stdio};
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie_nodes::registry;
 
-use crate::common::{command, obeying_permissions, swelkie, text};
+use crate::common::{command, eventually, obeying_permissions, swelkie, text};
 
 fn lab(directory: &Path, arguments: &[&str]) -> Output {
     swelkie(directory, &[&["lab"], arguments].concat())
@@ -199,11 +198,12 @@ defaults = { strategy = "sample:fanout={f}", nodes = [20, 21, 22, 23, 24, 25, 26
 
 /// Waits until the cells file at `path` has grown beyond its contents `before`.
 fn wait_for_cell(path: &Path, before: &[u8], child: &mut Child) {
-    while fs::read(path).unwrap_or_default().len() <= before.len() {
+    eventually("the file has another cell", || {
+        let has_grown = fs::read(path).unwrap_or_default().len() > before.len();
         let exit_status = child.try_wait().expect("wait for the process");
-        assert!(exit_status.is_none(), "{exit_status:?}");
-        std::thread::sleep(Duration::from_millis(2));
-    }
+        assert!(has_grown || exit_status.is_none(), "{exit_status:?}");
+        has_grown
+    });
 }
 
 #[test]
