@@ -326,7 +326,9 @@ pub(crate) fn example(name: &str) -> PathBuf {
     path
 }
 
-/// Returns a command for the program at `path` with no terminal, colors or CI environment.
+/// Returns a command for the program at `path` with no terminal, colors or CI environment, and
+/// with a [timeout](with_timeout). Use it for every program that is or starts Swelkie, which would
+/// otherwise add its reports to the summary of the CI job that runs the tests.
 pub(crate) fn plain_command(path: &Path) -> Command {
     let mut program = with_timeout(Command::new(path));
     for variable in [
@@ -444,7 +446,7 @@ fn path_pattern(path: &Path) -> String {
 
 /// Makes the process receive `SIGALRM` after five minutes, so that a hang cannot block a test
 /// forever.
-pub(crate) fn with_timeout(mut command: Command) -> Command {
+fn with_timeout(mut command: Command) -> Command {
     let alarm = || {
         // SAFETY: alarm(2) takes an integer and accesses no memory.
         unsafe { libc::alarm(300) };

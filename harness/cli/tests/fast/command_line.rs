@@ -1,13 +1,11 @@
 //! The command-line interface: exit statuses, output streams, and validation before nodes start.
 
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use insta::assert_snapshot;
 
-use crate::common::{
-    binary, plain_command, program, quote, redact, split_words, swelkie, text, with_timeout,
-};
+use crate::common::{binary, plain_command, program, quote, redact, split_words, swelkie, text};
 
 fn status(output: &Output) -> i32 {
     output.status.code().expect("killed by a signal")
@@ -414,7 +412,7 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
             "Errors occurred during analysis, but no anomalies found. ಠ~ಠ",
         ),
     ] {
-        let output = with_timeout(Command::new(&maelstrom))
+        let output = plain_command(&maelstrom)
             .args([&SIMULATED, flags].concat())
             .current_dir(directory.path())
             .output()
@@ -433,7 +431,7 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
     let line = "test -w g-counter sum --node-count 2 --time-limit 1 --rate 20 --seed 1 --username root \
                 --bin";
     let program = crate::common::nodes_directory().join("counter.sh");
-    let output = with_timeout(Command::new(&maelstrom))
+    let output = plain_command(&maelstrom)
         .args(split_words(line))
         .arg(program)
         .current_dir(directory.path())
@@ -460,7 +458,7 @@ fn aborted_series_prints_no_stale_verdict() {
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&node, mode).unwrap();
     let line = "test -w echo --node-count 1 --time-limit 1 --test-count 3 --bin ./node";
-    let output = with_timeout(Command::new(&maelstrom))
+    let output = plain_command(&maelstrom)
         .args(split_words(line))
         .current_dir(directory.path())
         .output()
@@ -512,7 +510,7 @@ fn ambiguous_path_argument_warns_on_failure() {
 #[test]
 fn interrupt_writes_results_and_exits_with_130() {
     let directory = tempfile::tempdir().unwrap();
-    let mut command = with_timeout(Command::new(binary()));
+    let mut command = plain_command(binary());
     let line = "test -w echo --builtin echo --node-count 1 --time-limit 100 --no-report";
     let child = command
         .args(split_words(line))

@@ -1,7 +1,7 @@
 //! Runs that hit a resource limit. Each must terminate and report which limit it hit.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 use swelkie::FaultKind;
@@ -11,7 +11,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::Watcher;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, split_words, text, with_timeout};
+use crate::common::{Run, plain_command, report_json, split_words, text};
 
 /// `ulimit` arguments that cap files at 100 or 200 kB, depending on the shell's block size.
 const SMALL_DISK: &str = "-f 200";
@@ -28,7 +28,7 @@ fn run_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
 /// Runs `swelkie {line}` under `ulimit {limit}`.
 fn swelkie_with_ulimit(directory: &Path, limit: &str, line: &str) -> Output {
     let script = format!("ulimit {limit}; trap '' XFSZ; exec \"$0\" $*");
-    let mut command = with_timeout(Command::new("sh"));
+    let mut command = plain_command(Path::new("sh"));
     command.args(["-c", &script, env!("CARGO_BIN_EXE_swelkie")]);
     command.args(split_words(line)).current_dir(directory);
     command.env("TMPDIR", directory);
@@ -200,7 +200,7 @@ fn as_root_log_of_a_node_leaves_room_on_the_disk() {
         --init-timeout 60 --store small --bin /bin/sh -- \
         -c 'head -c 4M /dev/zero >&2; head -c 8k /dev/zero > state && exec "$0" node echo' "$0""#;
     let directory = tempfile::tempdir().unwrap();
-    let mut command = with_timeout(Command::new("unshare"));
+    let mut command = plain_command(Path::new("unshare"));
     command.args(["-m", "sh", "-c", script, env!("CARGO_BIN_EXE_swelkie")]);
     let output = command.current_dir(&directory).output().unwrap();
 

@@ -5,12 +5,11 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::Command;
 
 use insta::assert_snapshot;
 use tempfile::TempDir;
 
-use crate::common::{binary, nodes_directory, split_words, swelkie, text, with_timeout};
+use crate::common::{binary, nodes_directory, plain_command, split_words, swelkie, text};
 
 /// Runs `maelstrom test` in a new directory, and asserts its exit status.
 fn maelstrom(flags: &str, status: i32) -> TempDir {
@@ -24,7 +23,7 @@ fn maelstrom(flags: &str, status: i32) -> TempDir {
 
 /// Runs `maelstrom test` in a directory that [`maelstrom`] has returned. Returns its stdout.
 fn run_again(directory: &TempDir, flags: &str, status: i32) -> String {
-    let output = with_timeout(Command::new(directory.path().join("maelstrom")))
+    let output = plain_command(&directory.path().join("maelstrom"))
         .args(["test", "--no-report", "--seed", "1"])
         .args(split_words(flags))
         .current_dir(directory)

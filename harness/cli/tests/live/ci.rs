@@ -392,7 +392,7 @@ fn junit_on_redirected_stdout_keeps_the_log() {
     let project = Project::new();
     let script = "{ echo earlier; \"$0\" test -w echo --builtin echo --sim --no-store -q --ci none \
                   --junit /proc/self/fd/1; echo later; } > log";
-    Command::new("sh")
+    crate::common::plain_command(Path::new("sh"))
         .args(["-c", script, env!("CARGO_BIN_EXE_swelkie")])
         .current_dir(project.root())
         .status()

@@ -7,7 +7,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::{binary, command, split_words, text, with_timeout};
+use crate::common::{binary, command, plain_command, split_words, text};
 
 /// Shell commands that create something other than a regular file at the path that follows.
 const CREATE_SPECIAL: [&str; 3] = ["mkfifo", "ln -s /dev/zero", "mkdir"];
@@ -56,7 +56,7 @@ fn checker_cannot_block_a_run() {
 
         let maelstrom = directory.join("maelstrom");
         symlink(binary(), &maelstrom).unwrap();
-        let status = with_timeout(Command::new(maelstrom))
+        let status = plain_command(&maelstrom)
             .args(format!("test {flags}").split(' '))
             .current_dir(directory)
             .output()

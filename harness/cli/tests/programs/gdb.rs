@@ -5,6 +5,7 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use tempfile::TempDir;
@@ -103,7 +104,7 @@ impl Replay {
     /// The node's output must fit into the pipe, because it is not read meanwhile.
     fn run_gdb(&mut self, commands: &[&str]) -> String {
         let script = format!("exec {} -nx -batch \"$@\" 2>&1", self.gdb_command());
-        let mut gdb = common::with_timeout(Command::new("sh"));
+        let mut gdb = common::plain_command(Path::new("sh"));
         gdb.args(["-c", &script, "gdb"]).stdin(Stdio::null());
         for command in commands {
             gdb.args(["-ex", command]);

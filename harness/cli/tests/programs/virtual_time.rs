@@ -10,10 +10,11 @@ use swelkie_store::archive::Archive;
 use swelkie_store::report::{Determinism, WarningKind};
 
 use super::exactness::FAST_TICKS;
+use crate::common::project::Project;
 use crate::common::runtimes::{TICKING, prepare};
 use crate::common::{
-    Run, binary, eventually, nodes_directory, program, quote, report_json, split_words, swelkie,
-    text,
+    Run, binary, eventually, nodes_directory, plain_command, program, quote, report_json,
+    split_words, swelkie, text,
 };
 
 /// Simulates `node` for 3 s under faults, and returns the history, message journal and schedule.
@@ -421,7 +422,7 @@ pub(super) const DOCKER: &str = "unshare mount pidfd_getfd process_vm_readv proc
 /// Returns a command that runs `swelkie` with the named system calls denied.
 pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
     let wrapper = prepare("deny_syscalls.c", directory);
-    let mut command = Command::new(&wrapper[0]);
+    let mut command = plain_command(Path::new(&wrapper[0]));
     command
         .args(split_words(calls))
         .args(["--", env!("CARGO_BIN_EXE_swelkie")]);

@@ -14,7 +14,7 @@ use swelkie_engine::{Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 
 use super::script::*;
-use crate::common::{eventually, set_signal_action, with_sessions_if_hardened, with_timeout};
+use crate::common::{eventually, plain_command, set_signal_action, with_sessions_if_hardened};
 
 /// A node that ignores EOF and SIGTERM. It starts three children: one in its process group, one in
 /// a new session, and one that is double-forked with an empty environment. It then prints the four
@@ -75,7 +75,7 @@ struct Harness {
 fn spawn_harness(catches_signals: bool) -> Harness {
     let dir = tempfile::tempdir().unwrap();
     // A test runner in the background may ignore SIGINT, and children would inherit that.
-    let mut command = with_timeout(Command::new(std::env::current_exe().unwrap()));
+    let mut command = plain_command(&std::env::current_exe().unwrap());
     for signal in [libc::SIGINT, libc::SIGHUP] {
         set_signal_action(&mut command, signal, libc::SIG_DFL);
     }
