@@ -9,7 +9,7 @@ use swelkie_store::archive::Archive;
 use tempfile::TempDir;
 
 use crate::common::runtimes::prepare;
-use crate::common::{binary, program, split_words, warning_text};
+use crate::common::{program, split_words, warning_text};
 
 /// The environment variable that makes the watchdog of a debug build tick every 200 µs.
 pub(super) const FAST_TICKS: &str = "SWELKIE_TEST_FAST_TICKS";
@@ -282,7 +282,7 @@ fn as_root_an_ordinary_user_gets_the_usual_pipes_or_a_warning() {
     // The user may be unable to reach the original. If this process wrote the copy itself, a child
     // of another test could keep the file open, and executing it would fail.
     let mut copy = Command::new("cp");
-    copy.arg(binary()).arg(directory);
+    copy.arg(crate::common::binary()).arg(directory);
     assert!(copy.status().unwrap().success());
 
     let schedule = r#"fault = [{ kind = "kill", targets = "all", at = "300ms", for = "100ms" }]"#;
