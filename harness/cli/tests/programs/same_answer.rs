@@ -203,7 +203,8 @@ fn every_strategy_agrees_with_its_program_on_labeled_values() {
 #[test]
 fn limit_that_needs_the_messages_is_refused_without_them() {
     let project = Project::new();
-    let test = "test -w broadcast --builtin flood --sim --time-limit 1 --no-messages --no-report";
+    let test = "test -w broadcast --builtin flood --sim --time-limit 1 --seed 1 --no-messages \
+                --no-report";
 
     let refused = project.run(&format!(
         "{test} --assert 'broadcast.propagation.hops.max < 9'"
