@@ -151,8 +151,9 @@ impl Group {
 /// Returns one group for each warning of a run.
 fn warning_groups(report: &Report, seed: u64) -> BTreeMap<GroupKey, Group> {
     let mut groups = BTreeMap::new();
-    for (index, warning) in report.warnings.iter().enumerate() {
-        let ordinal = report.warnings[..index]
+    let warnings = report.shown_warnings();
+    for (index, warning) in warnings.iter().enumerate() {
+        let ordinal = warnings[..index]
             .iter()
             .filter(|earlier| earlier.kind == warning.kind && earlier.subject == warning.subject)
             .count();

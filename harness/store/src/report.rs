@@ -322,7 +322,7 @@ impl Determinism {
         match self {
             Determinism::Exact => "exact: reproducible, and nodes see a fixed x86-64-v3 machine",
             Determinism::SameMachine => "reproducible on this machine (nodes can observe its CPU)",
-            Determinism::BestEffort => "not guaranteed: another run may differ (see the warnings)",
+            Determinism::BestEffort => "not guaranteed: another run may differ",
         }
     }
 }
@@ -535,15 +535,32 @@ impl Report {
             && kinds.all(|kind| matches!(kind, AnomalyKind::Lost | AnomalyKind::Partial))
     }
 
+    /// Returns the warnings that summaries and reports show, which are all but those about a
+    /// [restricted machine](WarningKind::RestrictedMachine).
+    #[must_use]
+    #[doc(hidden)]
+    pub fn shown_warnings(&self) -> Vec<&Warning> {
+        self.warnings
+            .iter()
+            .filter(|warning| warning.kind != WarningKind::RestrictedMachine)
+            .collect()
+    }
+
+    /// Returns `true` if the run has a warning of this `kind`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn has_warning(&self, kind: WarningKind) -> bool {
+        self.warnings.iter().any(|warning| warning.kind == kind)
+    }
+
     /// Returns `true` if the run had a message storm, or got the warning about heavy traffic. Nodes
     /// that drown in messages fail in many ways, so nothing should then guess at another cause.
     #[must_use]
     #[doc(hidden)]
     pub fn has_heavy_traffic(&self) -> bool {
         let mut anomalies = self.anomalies.iter();
-        let mut warnings = self.warnings.iter();
         anomalies.any(|anomaly| anomaly.kind == AnomalyKind::MessageStorm)
-            || warnings.any(|warning| warning.kind == WarningKind::HeavyTraffic)
+            || self.has_warning(WarningKind::HeavyTraffic)
     }
 
     /// Creates the placeholder report of a run that has just started. Its verdict is unknown.

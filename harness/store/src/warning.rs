@@ -68,6 +68,10 @@ pub enum WarningKind {
     Propagation,
     /// A simulated node did something that the seed does not determine.
     Nondeterminism,
+    /// The machine does not let the simulator control something, such as the PIDs of the nodes.
+    /// Every simulation on that machine has this warning, and most programs repeat all the same, so
+    /// summaries and reports leave it out.
+    RestrictedMachine,
     /// A simulated node tried to reach an address that the simulation does not contain, or a port
     /// that was never open.
     UnreachableAddress,
@@ -111,6 +115,17 @@ impl Warning {
 }
 
 impl WarningKind {
+    /// Returns `true` if a warning of this kind names a reason why another simulation with the same
+    /// seed may differ.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_nondeterminism(self) -> bool {
+        matches!(
+            self,
+            WarningKind::Nondeterminism | WarningKind::RestrictedMachine
+        )
+    }
+
     /// Returns `true` if a warning of this kind about `subject` points to a defect of the nodes. The
     /// other warnings are about the test's options, its faults or the harness.
     #[must_use]
@@ -144,6 +159,7 @@ impl WarningKind {
             | WarningKind::PendingOperations
             | WarningKind::Propagation
             | WarningKind::Nondeterminism
+            | WarningKind::RestrictedMachine
             | WarningKind::UndeliveredMessages
             | WarningKind::WrittenOff
             | WarningKind::Trace

@@ -10,7 +10,6 @@ use swelkie::{ExitStatus, Harness, Report, RunSpec, Seed};
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_spec::Key;
 use swelkie_store::regular_file;
-use swelkie_store::report::WarningKind;
 
 use crate::{environment, flags, print, terminal};
 
@@ -202,7 +201,7 @@ fn read_lines(path: &Path) -> Result<Vec<String>> {
 /// Prints the first divergent system call of each node. Returns `true` if any node diverges.
 fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool> {
     let mut warnings = first.report.warnings.iter().chain(&second.report.warnings);
-    let has_known_cause = warnings.any(|warning| warning.kind == WarningKind::Nondeterminism);
+    let has_known_cause = warnings.any(|warning| warning.kind.is_nondeterminism());
 
     let mut has_diverged = false;
     for (node, name) in first.report.nodes().iter().enumerate() {

@@ -14,7 +14,7 @@ use swelkie::RunSpec;
 use swelkie_drivers::programs;
 use swelkie_drivers::traced::{self, CpuLimit, Nondeterminism};
 use swelkie_protocol::text::list;
-use swelkie_store::report::{Determinism, Warning, WarningKind};
+use swelkie_store::report::{Determinism, Warning};
 
 use self::audit::AuditArguments;
 use super::{print, terminal};
@@ -167,7 +167,7 @@ fn check_machine() -> Result<ExitStatus> {
 fn explain(warnings: &[Warning], cpu_limits: &[CpuLimit]) -> Vec<&'static str> {
     let source_count = warnings
         .iter()
-        .filter(|warning| warning.kind == WarningKind::Nondeterminism)
+        .filter(|warning| warning.kind.is_nondeterminism())
         .count();
     let has_real_counter = cpu_limits.contains(&CpuLimit::RealCounter);
     let low_limit_count = traced::lacking_resources().len();

@@ -14,7 +14,6 @@ use swelkie_report::show::timeline::describe;
 use swelkie_report::summary::validity_label;
 use swelkie_store::Watcher;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::WarningKind;
 use swelkie_store::timeline::{Event, EventKind};
 
 use super::ReplayArguments;
@@ -262,7 +261,7 @@ fn nondeterminism(report: &Report) -> BTreeSet<&str> {
     report
         .warnings
         .iter()
-        .filter(|warning| warning.kind == WarningKind::Nondeterminism)
+        .filter(|warning| warning.kind.is_nondeterminism())
         .filter_map(|warning| warning.subject.as_deref())
         .collect()
 }

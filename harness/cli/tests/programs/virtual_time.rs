@@ -432,7 +432,7 @@ pub(super) fn with_denied_syscalls(calls: &str, directory: &Path) -> Command {
 
 #[test]
 #[ignore = "needs Perl"]
-fn restricted_container_is_deterministic_with_warning() {
+fn restricted_container_is_deterministic_without_a_guarantee() {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("ticking/node.pl");
     let run =
@@ -448,12 +448,42 @@ fn restricted_container_is_deterministic_with_warning() {
         let printed =
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(
-            output.status.success() && printed.contains("PIDs"),
+            output.status.success() && printed.contains("not guaranteed"),
             "{printed}"
         );
         std::fs::read(directory.path().join(store).join("latest/messages.jsonl")).expect("messages")
     };
     assert!(simulate("one") == simulate("other"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn restrictions_of_the_machine_are_stored_but_not_shown_as_warnings() {
+    let project = Project::new();
+    project.write_node("echo-node", "echo");
+    let restricted = |line: &str| {
+        let mut command = with_denied_syscalls("unshare personality", project.root());
+        let output = command.args(split_words(line)).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        text(&output.stdout) + &text(&output.stderr)
+    };
+    let test = "test -w echo --sim --node-count 1 --time-limit 1 --seed 1 --bin ./echo-node";
+
+    let summary = restricted(test);
+    assert!(
+        summary.contains("not guaranteed: another run may differ (see `swelkie doctor`)\n"),
+        "{summary}"
+    );
+    let stored = project.read("store/latest/results.json");
+    assert!(stored.contains("host's PIDs") && stored.contains("randomization"));
+
+    let page = project.read("store/latest/report.html");
+    let series = restricted(&format!(
+        "{test} --test-count 2 --no-report --junit junit.xml"
+    ));
+    for shown in [summary, page, series, project.read("junit.xml")] {
+        assert!(!shown.contains("may not be reproducible"), "{shown}");
+    }
 }
 
 #[test]

@@ -97,7 +97,8 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
 /// Renders the panel that stays visible beside every tab: the causes of the failure, or the main
 /// numbers if there are none, and any notes.
 fn summary(report: &Report, data: &ReportData) -> Markup {
-    let mut warnings: Vec<String> = report.warnings.iter().map(ToString::to_string).collect();
+    let shown = report.shown_warnings();
+    let mut warnings: Vec<String> = shown.iter().map(ToString::to_string).collect();
     warnings.extend_from_slice(&report.run.render_errors);
     let omissions = html! {
         ul { @for sentence in &data.omissions { li { (safe_line(sentence)) } } }

@@ -17,7 +17,7 @@ use swelkie_checkers::{Metric, Metrics, Validity, Verdict};
 use swelkie_protocol::text::{counted, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::{Determinism, Report};
+use swelkie_store::report::{Determinism, Report, WarningKind};
 
 use crate::shell;
 use crate::show::timeline;
@@ -79,7 +79,7 @@ fn render(mut out: SummaryWriter, report: &Report, detail: Detail) -> String {
     }
     findings::write_last_logs(&mut out, report);
     findings::write_violations(&mut out, report, detail);
-    findings::warnings(&mut out, &report.warnings);
+    findings::warnings(&mut out, &report.shown_warnings());
     findings::warnings(&mut out, &report.run.render_errors);
 
     out.blank_line();
@@ -172,6 +172,20 @@ fn recovery_length(report: &Report) -> Option<Duration> {
     (has_final_reads && nanos > 0).then(|| Duration::from_nanos(nanos))
 }
 
+/// Describes the `level` of determinism that a run achieved, and where to learn what limited it.
+fn describe_determinism(report: &Report, level: Determinism) -> String {
+    let description = level.description();
+    let is_restricted = report.has_warning(WarningKind::RestrictedMachine);
+    let has_shown_reason = report.has_warning(WarningKind::Nondeterminism);
+
+    match (has_shown_reason, is_restricted) {
+        (false, false) => description.to_owned(),
+        (false, true) => format!("{description} (see `swelkie doctor`)"),
+        (true, false) => format!("{description} (see the warnings)"),
+        (true, true) => format!("{description} (see the warnings and `swelkie doctor`)"),
+    }
+}
+
 /// Writes the seed, the command that reproduces the run, and the paths of its files.
 fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
     let is_brief = detail == Detail::Brief;
@@ -196,7 +210,10 @@ fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
     if let Some(time) = virtual_time
         && (!is_brief || time.determinism == Determinism::BestEffort)
     {
-        out.fact("determinism", time.determinism.description());
+        out.fact(
+            "determinism",
+            &describe_determinism(report, time.determinism),
+        );
     }
     if !report.run.command.is_empty() && (!is_brief || report.validity != Validity::Valid) {
         out.fact_unwrapped("reproduce", &style::safe(&report.run.command));
