@@ -32,16 +32,15 @@ const PARTLY_DETERMINISTIC: &str = "\
 Simulation works on this machine, but programs that depend on their PID or on memory addresses are
 not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by address.
 
+  sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
+      fixes this on Ubuntu, outside a container, until the next reboot. Every program can then
+      create namespaces, the feature of Linux with which Swelkie gives a node fixed PIDs.
   docker run --security-opt seccomp=unconfined --security-opt systempaths=unconfined …
       fixes this in a container. Programs in that container can then make any system call, and use
       any file in /proc, that their privileges allow.
   docker run --privileged …
       also fixes this where AppArmor confines containers, as on Ubuntu. Programs in that container
       then have the powers of root on the host.
-  sudo swelkie …
-      fixes this outside a container, on systems where users cannot create namespaces.
-  sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
-      fixes this on Ubuntu until the next reboot. Every program can then create namespaces.
 ";
 
 const REAL_COUNTER: &str = "\
@@ -67,11 +66,11 @@ const UNAVAILABLE: &str = "\
 Programs cannot be simulated on this machine, because the system does not permit ptrace. Live runs,
 without --sim, still work.
 
+  sudo sysctl --write kernel.yama.ptrace_scope=1
+      permits ptrace outside a container, until the next reboot. Every program can then inspect the
+      programs that it has started. If that setting is 3, Linux refuses to change it.
   docker run --cap-add SYS_PTRACE …
       permits ptrace in a container. Programs in that container can then inspect each other.
-  sudo swelkie …
-      permits ptrace outside a container if /proc/sys/kernel/yama/ptrace_scope is 2. If it is 3,
-      ptrace is disabled until the next reboot.
 ";
 
 const UNSUPPORTED: &str = "\

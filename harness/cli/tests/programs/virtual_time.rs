@@ -493,10 +493,13 @@ fn doctor_reports_restrictions_and_fixes() {
     // Namespaces need `unshare` and `mount`, and fixed addresses need `personality`.
     for (calls, status, expected) in [
         ("", 0, "is deterministic for a given seed"),
+        // The first suggestion follows a blank line.
+        ("unshare", 1, "\n\n  sudo sysctl --write kernel.apparmor"),
         ("unshare", 1, "seccomp=unconfined"),
         ("mount", 1, "systempaths=unconfined"),
         ("personality", 1, "determinism: not guaranteed"),
         ("ptrace", 255, "--cap-add SYS_PTRACE"),
+        ("ptrace", 255, "sysctl --write kernel.yama.ptrace_scope=1"),
     ] {
         let output = with_denied_syscalls(calls, directory.path())
             .arg("doctor")
