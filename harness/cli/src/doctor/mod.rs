@@ -11,9 +11,11 @@ use swelkie::ExitStatus;
 use swelkie::Harness;
 use swelkie::RunError;
 use swelkie::RunSpec;
+use swelkie::Validity;
 use swelkie_drivers::programs;
 use swelkie_drivers::traced::{self, CpuLimit, Nondeterminism};
 use swelkie_protocol::text::list;
+use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::report::{Determinism, Warning};
 
 use self::audit::AuditArguments;
@@ -73,6 +75,11 @@ without --sim, still work.
       permits ptrace in a container. Programs in that container can then inspect each other.
 ";
 
+const FAILED: &str = "\
+Simulation does not work on this machine, because a simulated test of a correct node did not pass.
+To run your tests in real time, leave out --sim. This is the result of that simulated test:
+";
+
 const UNSUPPORTED: &str = "\
 Programs cannot be simulated on this platform, because that requires Linux on x86-64 or aarch64.
 Live runs, without --sim, and simulations of built-in nodes still work.
@@ -113,6 +120,8 @@ fn check_machine() -> Result<ExitStatus> {
         .args(["node", "echo"])
         .sim(true)
         .time_limit(Duration::from_millis(100))
+        .rate(100.0)
+        .seed(1)
         .no_store()
         .build();
     let report = match swelkie::run(&spec) {
@@ -126,6 +135,14 @@ fn check_machine() -> Result<ExitStatus> {
         }
         Err(error) => return Err(error.into()),
     };
+    if report.validity != Validity::Valid {
+        let color = terminal::color_on_stdout();
+        let width = terminal::stdout_width().unwrap_or(usize::MAX);
+        let summary = wrapped_summary(&report, color, width, Detail::Brief);
+        print(&format!("{FAILED}\n{summary}"))?;
+        return Ok(ExitStatus::Internal);
+    }
+
     for warning in &report.warnings {
         terminal::warn(&warning.text);
     }

@@ -17,6 +17,7 @@ static int number_of(const char *name) {
     CALL(mount);
     CALL(personality);
     CALL(pidfd_getfd);
+    CALL(pidfd_open);
     CALL(process_vm_readv);
     CALL(process_vm_writev);
     CALL(ptrace);

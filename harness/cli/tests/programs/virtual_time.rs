@@ -487,6 +487,19 @@ fn restrictions_of_the_machine_are_stored_but_not_shown_as_warnings() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn doctor_fails_if_its_node_does_not_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = with_denied_syscalls("pidfd_open", directory.path());
+    let output = command.arg("doctor").output().unwrap();
+
+    let printed = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(255), "{printed}");
+    assert!(printed.starts_with("Simulation does not work"), "{printed}");
+    assert!(printed.contains("n0 could not be started"), "{printed}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn doctor_reports_restrictions_and_fixes() {
     let directory = tempfile::tempdir().unwrap();
