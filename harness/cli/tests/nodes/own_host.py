@@ -31,7 +31,8 @@ def log(*values):
 
 
 def shell():
-    log(sorted(os.environ), "at", ctypes.c_void_p.in_dll(libc, "environ").value)
+    # The size of the environment decides the addresses on the stack.
+    log(sorted((name, len(value)) for name, value in os.environb.items()))
     log([resource.getrlimit(number) for number in range(16)], open("/proc/self/limits").read())
     log("umask", oct(os.umask(0)), "nice", os.getpriority(os.PRIO_PROCESS, 0))
     log("modes", [oct(os.stat(path).st_mode) for path in [".", "..", os.environ["TMPDIR"]]])

@@ -2,9 +2,9 @@
 """An echo node that uses a kernel feature that the simulator does not model.
 
   require NUMBER   exits at startup if that system call is not implemented
-  fatal HOW        exits without io_uring, after it has written to `stdout` or run a `helper`
-  probe WHEN       tries io_uring, falls back, and crashes for another reason on `init`, on `echo`,
-                   or on a `restart` before it reads anything
+  fatal HOW        exits without futex_waitv, after it has written to `stdout` or run a `helper`
+  probe WHEN       tries futex_waitv, falls back, and crashes for another reason on `init`, on
+                   `echo`, or on a `restart` before it reads anything
   crash            crashes at startup
   tcp OPTION       passes each request in two parts through a loopback connection to itself
   peers            passes each request through a loopback connection to n0
@@ -19,7 +19,7 @@ import sys
 import threading
 import time
 
-IO_URING_SETUP = 425
+FUTEX_WAITV = 449
 mode, argument = (sys.argv[1:] + [None])[:2]
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -55,14 +55,14 @@ port_file = os.path.join(os.environ["SWELKIE_SHARED"], "port")
 if mode == "require":
     assert is_implemented(int(argument))
 elif mode == "fatal":
-    if not is_implemented(IO_URING_SETUP):
+    if not is_implemented(FUTEX_WAITV):
         if argument == "stdout":
-            print("fatal: no io_uring", flush=True)
+            print("fatal: no futex_waitv", flush=True)
         else:
             os.system("echo fatal | cat >&2")
         sys.exit(1)
 elif mode == "probe":
-    is_implemented(IO_URING_SETUP)
+    is_implemented(FUTEX_WAITV)
     assert argument != "restart" or not os.path.exists("started")
     open("started", "w").close()
 elif mode == "crash":

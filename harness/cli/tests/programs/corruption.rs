@@ -227,7 +227,7 @@ fn random_corruption_without_a_victim_warns_once() {
     let report = run.report();
     assert_eq!(starts_of_n0(&run), 1);
     assert!(warning_text(&report).contains("corrupt faults tested nothing"));
-    assert_eq!(report.warnings.len(), 1, "{:?}", report.warnings);
+    assert_eq!(report.shown_warnings().len(), 1, "{:?}", report.warnings);
     assert!(
         report.ineffective_kinds[&swelkie::FaultKind::Corrupt]
             .contains("no matching file has data")

@@ -142,7 +142,7 @@ fn ignored_sync_failure_loses_data_at_the_next_restart() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "needs `kcmp`, which Docker denies"]
 fn failed_sync_is_reported_once_to_each_open_file_description() {
     let run = node("descriptors").schedule(&failing_syncs());
     assert_valid(&run.report());

@@ -90,6 +90,10 @@ fn changed_program_is_reported_at_its_first_difference() {
     let time = regex_lite::Regex::new(r"\d\.\d{9} s").unwrap();
     let directory = project.path().canonicalize().unwrap();
     let fixed = fixed.replace(directory.to_str().unwrap(), "[project]");
+    // A restricted machine adds its own reasons.
+    let restriction = r"  (in both runs, .*(PIDs|address|counter)|the nodes' directories).*\n";
+    let restriction = regex_lite::Regex::new(restriction).unwrap();
+    let fixed = restriction.replace_all(&fixed, "");
     insta::assert_snapshot!("fixed_program", time.replace_all(&fixed, "[time]"));
 
     write_node(project.path(), r#"echo='"wrong"'; sleep 0.005"#);

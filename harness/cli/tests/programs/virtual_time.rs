@@ -123,9 +123,9 @@ fn programs_see_a_fixed_machine() {
         let latest = directory.path().join("store/latest");
         let archive = Archive::open(&latest).unwrap_or_else(|error| panic!("{error}: {output:?}"));
         let log = std::fs::read_to_string(latest.join("nodes/n0.stderr.log")).expect("a log");
-        (archive.report.run.virtual_time, log)
+        (archive.report, log)
     };
-    let (virtual_time, log) = run(1);
+    let (report, log) = run(1);
     assert!(
         log.contains("n0, 4 processors\nMemTotal: 8388608 kB\n0.00 "),
         "{log}"
@@ -135,13 +135,16 @@ fn programs_see_a_fixed_machine() {
         assert!(log.contains("ID registers 0, rng 0"), "{log}");
     }
 
-    // Only some x86-64 hosts can intercept CPUID.
-    let expected = if log.contains("model 306c3, rdrand 0") {
+    let expected = if report.has_warning(WarningKind::RestrictedMachine) {
+        Determinism::BestEffort
+    } else if log.contains("model 306c3, rdrand 0") {
+        // Only some x86-64 hosts can intercept CPUID.
         Determinism::Exact
     } else {
         Determinism::SameMachine
     };
-    assert_eq!(virtual_time.expect("a simulation").determinism, expected);
+    let virtual_time = report.run.virtual_time.expect("a simulation");
+    assert_eq!(virtual_time.determinism, expected);
 }
 
 #[test]
