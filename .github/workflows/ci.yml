@@ -31,6 +31,18 @@ jobs:
           cache-key: ${{ matrix.stage }}
       - run: .ci/run ${{ matrix.stage }}
 
+  # The other jobs lift Ubuntu's limit on namespaces, which would hide a test that needs them.
+  stock-ubuntu:
+    name: The README's test command on stock Ubuntu
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+        with:
+          allow-namespaces: false
+      - run: cargo test --workspace --locked --no-fail-fast
+
   minimum-rust:
     name: Minimum Rust version
     runs-on: ubuntu-24.04

@@ -79,20 +79,22 @@ jobs:
 
   # The other jobs pin both, because a new lint or image must not stop a release.
   newest:
-    name: Newest Rust on ${{ matrix.runner }}
+    name: Newest Rust on ${{ matrix.runner }} (${{ matrix.command }})
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         include:
-          - { runner: ubuntu-latest, command: .ci/run }
+          - { runner: ubuntu-latest, command: .ci/run, allow-namespaces: true }
+          - { runner: ubuntu-latest, command: cargo test --workspace --locked }
           - { runner: macos-latest, command: RUST_TEST_THREADS=3 cargo test --workspace --locked }
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
         with:
           rust: stable
+          allow-namespaces: ${{ matrix.allow-namespaces || false }}
       - run: ${{ matrix.command }}
 
   advisories:

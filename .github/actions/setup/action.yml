@@ -8,6 +8,9 @@ inputs:
   cache-key:
     description: A name that gives this job its own cache, if the jobs of a matrix build different things.
     default: ""
+  allow-namespaces:
+    description: Set this to false to keep Ubuntu's limit on user namespaces, which our users have.
+    default: "true"
 
 runs:
   using: composite
@@ -25,6 +28,6 @@ runs:
       with:
         python-version: "3.11"
     # Simulation isolates nodes in user namespaces, which Ubuntu restricts by default.
-    - if: runner.os == 'Linux'
+    - if: runner.os == 'Linux' && inputs.allow-namespaces == 'true'
       shell: bash
       run: sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
