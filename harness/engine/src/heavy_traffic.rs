@@ -23,6 +23,8 @@ const SAMPLE_SIZE: usize = 256;
 /// A description of the messages that the nodes have sent to each other and to services.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeavyTraffic {
+    /// The time at which the description was made.
+    pub time: Time,
     /// Number of those messages.
     pub messages: u64,
     /// Number of operations that the clients had invoked by then.
@@ -37,7 +39,8 @@ pub struct HeavyTraffic {
     pub busy_link: Option<BusyLink>,
 }
 
-/// A link that has delivered far more messages in the last second than the clients' requests explain.
+/// A link that has delivered far more messages in the second before [`HeavyTraffic::time`] than the
+/// clients' requests explain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BusyLink {
     /// The sending node.
@@ -59,6 +62,8 @@ pub(crate) struct TrafficSampler {
     /// Deliveries are counted instead of sends, because a correct node may keep retrying a peer that
     /// is down.
     deliveries: VecDeque<(Time, Endpoint, Endpoint)>,
+    /// The traffic at the first time that a node was throttled while a link was busy.
+    before_throttling: Option<HeavyTraffic>,
 }
 
 impl TrafficSampler {
@@ -84,6 +89,25 @@ impl TrafficSampler {
         self.deliveries.push_back((now, packet.src, packet.dest));
     }
 
+    /// Looks for a busy link when the simulator begins to throttle a node. The end of the run would
+    /// be too late for that, because throttled nodes send only a few messages per second.
+    pub(crate) fn on_throttled(&mut self, now: Time, directory: &Directory) {
+        if self.before_throttling.is_none()
+            && let Some(traffic) = self.summarize(now, directory)
+            && traffic.busy_link.is_some()
+        {
+            self.before_throttling = Some(traffic);
+        }
+    }
+
+    /// Describes the traffic of a run that has ended at `end`. If a link was busy when a node was
+    /// throttled, describes that time instead.
+    pub(crate) fn summarize_run(&self, end: Time, directory: &Directory) -> Option<HeavyTraffic> {
+        self.before_throttling
+            .clone()
+            .or_else(|| self.summarize(end, directory))
+    }
+
     /// Returns `true` if the nodes have sent enough messages to call one of them typical.
     pub(crate) fn has_full_sample(&self) -> bool {
         self.latest.len() == SAMPLE_SIZE
@@ -93,6 +117,7 @@ impl TrafficSampler {
     pub(crate) fn summarize(&self, now: Time, directory: &Directory) -> Option<HeavyTraffic> {
         let (src, dest, body) = self.typical_message()?;
         Some(HeavyTraffic {
+            time: now,
             messages: self.messages,
             operations: self.operations,
             body: body.clone(),

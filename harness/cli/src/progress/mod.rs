@@ -227,6 +227,7 @@ mod tests {
     #[test]
     fn traffic_note_gives_advice_only_if_a_link_is_busy() {
         let mut traffic = HeavyTraffic {
+            time: swelkie_protocol::Time::ZERO,
             messages: 123_456,
             operations: 90,
             body: swelkie_protocol::Body::encode(&serde_json::json!({"type": "tell"})),

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """A broadcast node or counter that forwards every message, without deduplication.
 
-The argument is the processing time per message in milliseconds.
+The first argument is the processing time per message in milliseconds. With the further argument
+`skip-sender`, a value is not sent back to the node from which it came.
 """
 import json
 import sys
 import time
 
 delay = float(sys.argv[1]) / 1000
+skips_sender = "skip-sender" in sys.argv
 node_id, neighbors, seen = None, [], []
 
 
@@ -29,6 +31,8 @@ for line in sys.stdin:
         if body["message"] not in seen:
             seen.append(body["message"])
         for neighbor in neighbors:
+            if skips_sender and neighbor == src:
+                continue
             send(neighbor, {"type": "broadcast", "message": body["message"]})
     elif body["type"] == "add":
         for peer in peers:

@@ -101,6 +101,29 @@ fn nightly_endless_steady_traffic_gets_a_warning() {
 
 #[test]
 #[ignore = "slow"]
+fn endless_gossip_of_throttled_nodes_is_named() {
+    let run = Run::script("broadcast", "storm.py", &["0", "skip-sender"])
+        .nodes(3)
+        .with(|options| {
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.topology = Some(TopologyChoice::Shape("total".parse().unwrap()));
+            options.rate = Some(Rate::PerSecond(10.0));
+            options.no_messages = Some(true);
+            // The simulator throttles the nodes after about 200,000 messages.
+            options.recovery = Some(Duration::from_secs(15));
+            options.recovery_fixed = Some(true);
+        });
+    let warnings = warning_text(&run.report());
+
+    assert!(warnings.contains("in the second before"), "{warnings}");
+    assert!(warnings.contains("only what is new"), "{warnings}");
+    assert!(!warnings.contains("system calls"), "{warnings}");
+    assert!(!warnings.contains("Let your node exit"), "{warnings}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn storm_aborts_run() {
     let run = cluster("storm.py", "0").with(|options| {
         options.time_limit = Some(Duration::from_secs(60));

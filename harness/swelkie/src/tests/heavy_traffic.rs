@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use swelkie_analysis::check::{JournalAnalysis, OwnChecks, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
-use swelkie_engine::{Engine, FinishedRun, Rate};
+use swelkie_engine::{Engine, FinishedRun, IncarnationId, Input, ProcessId, ProcessInput, Rate};
 use swelkie_nodes::{Context, Node, Timer};
-use swelkie_protocol::{Message, NodeId, Seed};
+use swelkie_protocol::{Message, NodeId, Seed, Time};
 use swelkie_report::summary::summary;
 use swelkie_store::report::{Warning, WarningKind};
 
@@ -116,11 +116,16 @@ impl Node for RingNode {
 }
 
 fn run(workload: &str, gossip: Gossip, latency: Duration) -> FinishedRun {
-    simulate(workload, gossip, latency).into_outcome()
+    simulate(workload, gossip, latency, &mut |_, _| {}).into_outcome()
 }
 
 /// Simulates three nodes. A broadcast run continues for 8 s after the last operation.
-fn simulate(workload: &str, gossip: Gossip, latency: Duration) -> Engine {
+fn simulate(
+    workload: &str,
+    gossip: Gossip,
+    latency: Duration,
+    tick: &mut dyn FnMut(&mut Engine, Time),
+) -> Engine {
     // The plan needs a built-in node for the workload, which `make_node` replaces.
     let builtin = if workload == "echo" { "echo" } else { "flood" };
     let mut spec = RunSpec::builder(workload).builtin(builtin).build();
@@ -147,7 +152,7 @@ fn simulate(workload: &str, gossip: Gossip, latency: Duration) -> Engine {
         })
     };
     let limits = Limits::default();
-    Simulation::new(&mut engine, &mut make_node, spec.seed(), &names, limits).run(&mut |_, _| {});
+    Simulation::new(&mut engine, &mut make_node, spec.seed(), &names, limits).run(tick);
     engine
 }
 
@@ -203,6 +208,31 @@ fn only_more_than_200_messages_in_the_last_second_get_a_warning() {
         let warnings = warnings(&run("broadcast", gossip, millis(1)));
         assert_eq!(warnings.len(), expected, "{gossip:?}: {warnings:?}");
     }
+}
+
+#[test]
+fn link_that_is_busy_when_a_node_is_throttled_gets_a_warning() {
+    // The messages stop long before the end, as if the throttling had stopped them. The first node
+    // is throttled before any link is busy.
+    let mut throttlings = vec![(Time::ZERO + millis(1200), 1), (Time::ZERO, 0)];
+    let mut throttle = |engine: &mut Engine, now: Time| {
+        if let Some((_, process)) = throttlings.pop_if(|(time, _)| *time <= now) {
+            let id = IncarnationId {
+                process: ProcessId(process),
+                incarnation: 0,
+            };
+            let input = ProcessInput::NeverIdle { is_throttled: true };
+            engine.handle(now, Input::Process(id, input));
+        }
+    };
+    let engine = simulate("broadcast", Gossip::UpTo(1000), millis(1), &mut throttle);
+
+    let warnings = warnings(&engine.into_outcome());
+    assert_eq!(warnings[0].kind, WarningKind::HeavyTraffic, "{warnings:?}");
+    assert!(
+        warnings[0].text.contains("in the second before 1."),
+        "{warnings:?}"
+    );
 }
 
 #[test]
@@ -269,7 +299,7 @@ fn slow_simulation_can_quote_any_traffic_that_fills_a_sample() {
         (Gossip::OnTimer(millis(100)), Some(false)),
         (Gossip::UpTo(0), None),
     ] {
-        let engine = simulate("broadcast", gossip, millis(5));
+        let engine = simulate("broadcast", gossip, millis(5), &mut |_, _| {});
         let traffic = engine.heavy_traffic(engine.end_time());
         let has_busy_link = traffic.as_ref().map(|traffic| traffic.busy_link.is_some());
         assert_eq!(has_busy_link, expected, "{gossip:?}");
