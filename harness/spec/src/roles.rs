@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use swelkie_engine::{Interface, NodeConfig, Quorum, Redundancy};
+use swelkie_network::node_names;
 
 use crate::options::RunSpec;
 use crate::values::{NodePath, Role};
@@ -172,5 +173,26 @@ impl RunSpec {
 
         spec.set_nodes(kept);
         Some(spec)
+    }
+
+    /// Renames the nodes to `n0`, `n1`, … in their order, in every option that names them. Returns
+    /// the new name for each old one.
+    pub fn renumber_nodes(&mut self) -> BTreeMap<String, String> {
+        let old = self.nodes();
+        let new = node_names(old.len());
+        self.set_nodes(new.clone());
+        let renamed: BTreeMap<String, String> = old.into_iter().zip(new).collect();
+
+        let mut lists = Vec::from_iter(&mut self.frontends);
+        lists.extend(self.role.iter_mut().flatten().map(|role| &mut role.nodes));
+        for paths in [&mut self.bin, &mut self.server, &mut self.initial_data] {
+            lists.extend(paths.iter_mut().flatten().map(|each| &mut each.nodes));
+        }
+        for name in lists.into_iter().flatten() {
+            if let Some(new_name) = renamed.get(name) {
+                name.clone_from(new_name);
+            }
+        }
+        renamed
     }
 }

@@ -157,6 +157,25 @@ impl Setup {
         }
         restricted
     }
+
+    /// Renames the nodes to `n0`, `n1`, … in their order.
+    pub(super) fn renumber_nodes(&mut self) {
+        let renamed = self.spec.renumber_nodes();
+        let ResolvedFaults { plan, cluster } = &mut self.faults;
+        for node in &mut cluster.nodes {
+            *node = renamed[node.as_str()].as_str().into();
+        }
+
+        // The plan refers to nodes by their indices, except in a request to add or remove one.
+        for fault in &mut plan.schedule.faults {
+            if let Some(request) = &fault.scope.request
+                && let Some(subject) = request.subject()
+            {
+                let request = request.with_subject(&renamed[subject]);
+                fault.set_request(request, cluster);
+            }
+        }
+    }
 }
 
 fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
@@ -341,6 +360,40 @@ mod tests {
             evidence: None,
         };
         run.to_string()
+    }
+
+    /// Returns a setup whose options and schedule name each of its three nodes.
+    fn setup_of(nodes @ [first, second, third]: [&str; 3]) -> Setup {
+        let schedule = format!(
+            "operation = [{{ at = '1s', node = '{first}', f = 'read' }}]
+             fault = [
+                {{ kind = 'hold', from = '{first}', to = '{second}' }},
+                {{ kind = 'operator', request = {{ type = 'remove-node', node = '{third}' }} }},
+             ]"
+        );
+        let options = serde_json::json!({
+            "workload": "broadcast",
+            "nodes": nodes,
+            "role": [format!("storage={second},{third}")],
+            "frontends": [first, "storage"],
+            "bin": ["old", format!("{second}=new")],
+        });
+        let spec = RunSpec {
+            faults: Some(InputFile::from_text("faults.toml", schedule).into()),
+            ..serde_json::from_value(options).unwrap()
+        };
+        Setup::plan(&spec, &Planner).unwrap()
+    }
+
+    #[test]
+    fn renumbered_nodes_keep_their_options_faults_and_operations() {
+        let mut setup = setup_of(["n1", "n2", "n4"]);
+        setup.renumber_nodes();
+        let planned = Setup::plan(&setup.trial_spec(), &Planner).unwrap();
+
+        let expected = setup_of(["n0", "n1", "n2"]);
+        assert_eq!(planned.spec, expected.spec);
+        assert_eq!(planned.schedule(), expected.schedule());
     }
 
     #[test]

@@ -212,7 +212,15 @@ impl List<'_> {
                 }
                 let mut spec = setup.spec.with_only(nodes)?;
                 spec.spares = (spares > 0).then_some(spares);
-                Some(setup.restricted_to(spec))
+
+                // Close the gap in the usual names, because a program may build a tree or choose a
+                // hub by those names. Even a correct one could fail in a cluster of `n2` and `n3`.
+                // Names that the user has chosen stay as they are.
+                let mut smaller = setup.restricted_to(spec);
+                if setup.spec.nodes.is_none() {
+                    smaller.renumber_nodes();
+                }
+                Some(smaller)
             }
         }
     }

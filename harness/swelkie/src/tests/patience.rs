@@ -759,10 +759,8 @@ fn smaller_run_has_no_new_crash_or_protocol_violation() {
 
         let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
         let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
-        let nodes = shrunk.spec.nodes();
-        assert!(
-            nodes.len() == 2 && nodes.contains(&"n2".to_owned()),
-            "{nodes:?}"
-        );
+
+        // This is the smallest cluster that has the hub, and no gap in its names.
+        assert_eq!(shrunk.spec.nodes(), ["n0", "n1", "n2"]);
     }
 }
