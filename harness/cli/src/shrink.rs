@@ -7,9 +7,11 @@ use anyhow::Result;
 use clap::Args;
 use swelkie::search::{self, SearchOptions, ShrinkError, Shrunk};
 use swelkie::{ExitStatus, Harness, RunError};
+use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
 use swelkie_spec::parse;
 use swelkie_store::archive::Archive;
+use swelkie_store::paths::relative_to_current_dir;
 
 use crate::error::usage_error;
 use crate::runs::{self, RunSelector};
@@ -83,7 +85,7 @@ fn keep_failure(result: Result<ExitStatus>) -> Result<ExitStatus> {
     }
 }
 
-/// Shrinks a run, then executes and prints the minimized run.
+/// Shrinks a run, then stores and prints the minimized run.
 fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<ExitStatus> {
     let harness = &runs::restore_environment(run, harness)?;
     environment::note_shim([&swelkie::internal::stored_spec(run)]);
@@ -116,21 +118,29 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
         return Ok(status);
     }
 
-    // Shrinking discards the files of its trials, so run the result again to store and show it.
-    // The regression test is named even if that fails.
-    let status = show_minimized(&shrunk, harness);
+    // The regression test is named even if the minimized run cannot be stored.
+    let shown = show_minimized(&shrunk, run, harness);
     print_regression_command(&shrunk, harness)?;
-    Ok(signals.exit_status().unwrap_or(status?))
+    if let Some(status) = signals.exit_status() {
+        return Ok(status);
+    }
+    shown?;
+    Ok(ExitStatus::Failure)
 }
 
-/// Executes and stores the minimized run, and prints its summary. Returns its exit status.
-fn show_minimized(shrunk: &Shrunk, harness: &Harness) -> Result<ExitStatus> {
-    let quiet = false;
-    let report = test::execute(&shrunk.spec, harness, quiet)?;
-    if let Some(directory) = report.directory() {
-        search::mark_as_minimized(directory)?;
+/// Stores the minimized run, and prints its summary. If its failure is not confirmed, points to the
+/// `original` run instead.
+fn show_minimized(shrunk: &Shrunk, original: &Archive, harness: &Harness) -> Result<()> {
+    environment::warn_about_dropped([&shrunk.spec], harness);
+    if let Some(report) = shrunk.store(harness)? {
+        return test::print_summary(&report);
     }
-    test::show_summary(report, harness)
+
+    print("The small run is not shown, because there was no time to confirm that it fails.\n")?;
+    let directory = quote(relative_to_current_dir(&original.directory));
+    let show = format!("{} show {directory}", harness.program_name());
+    print_command("original", &show)?;
+    print_command("reproduce", &shrunk.save_command(harness)?)
 }
 
 /// Prints the commands for the smallest run so far, which is not stored, and for the regression test.

@@ -194,13 +194,19 @@ pub(crate) fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<
 /// Prints the summary of a run that another command has [executed](execute), and lets its HTML
 /// report be rendered at the end of that command. Returns the run's exit status.
 pub(crate) fn show_summary(report: Report, harness: &Harness) -> Result<ExitStatus> {
-    let color = terminal::color_on_stdout();
-    let width = terminal::stdout_width().unwrap_or(usize::MAX);
-    print(&wrapped_summary(&report, color, width, Detail::Brief))?;
+    print_summary(&report)?;
 
     let status = report.exit_status;
     postpone_html(report, harness);
     Ok(status)
+}
+
+/// Prints the summary of a run.
+pub(crate) fn print_summary(report: &Report) -> Result<()> {
+    let color = terminal::color_on_stdout();
+    let width = terminal::stdout_width().unwrap_or(usize::MAX);
+    print(&wrapped_summary(report, color, width, Detail::Brief))?;
+    Ok(())
 }
 
 fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> Result<()> {

@@ -28,6 +28,6 @@ pub use hunt::{
 };
 pub use observer::{Event, Observer};
 pub use runner::{Rules, Runner};
-pub use shrink::{FailingRun, ShrinkError, Shrunk, StoredFailure, mark_as_minimized, shrink};
+pub use shrink::{FailingRun, ShrinkError, Shrunk, StoredFailure, shrink};
 pub use swarm::DRAWN_OPTIONS;
 pub use trial::{DEFAULT_RUNS, SearchOptions};

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie_store::report::Report;
 
+use crate::common::project::Project;
 use crate::common::{
     binary, command, eventually, printed_arguments, quote, redact, split_words, swelkie, text,
     with_enough_time,
@@ -37,6 +38,31 @@ fn shrinks_to_one_fault_on_two_nodes() {
         panic!("expected one fault: {:?}", report.faults);
     };
     assert!(fault.summary.starts_with("loss 100% n"), "{fault:?}");
+}
+
+#[test]
+fn live_failure_is_shown_although_a_repetition_would_pass() {
+    let project = Project::new();
+    // The node crashes the first two times that it runs live, which are the original run and its
+    // reproduction. A simulated node does not inherit `RACE`.
+    let crash = r#"for run in 1 2; do [ -n "$RACE" ] && mkdir "$RACE/$run" 2>&- && exit 1; done"#;
+    let swelkie = quote(binary());
+    project.write_script("node", &format!("{crash}\nexec {swelkie} node echo"));
+    let run = |line: &str| {
+        let mut command = command(project.root(), &split_words(line));
+        command.env("RACE", project.root()).output().unwrap()
+    };
+    let test = run("test -w echo --bin ./node --node-count 1 --time-limit 50ms --no-report");
+    assert_eq!(test.status.code(), Some(1), "{}", text(&test.stdout));
+
+    let shrink = run("shrink --jobs 1");
+    let stdout = text(&shrink.stdout);
+    assert_eq!(shrink.status.code(), Some(1), "{}", text(&shrink.stderr));
+    assert!(stdout.contains("\nINVALID: "), "{stdout}");
+
+    let stored = Report::from_json(project.read("store/latest/results.json").as_bytes()).unwrap();
+    assert_eq!(stored.exit_status.code(), 1);
+    assert!(project.path("store/latest/minimized").exists());
 }
 
 #[test]

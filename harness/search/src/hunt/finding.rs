@@ -23,7 +23,7 @@ use super::reruns::as_judged;
 use crate::observer::{Event, Observer, StopWatcher};
 use crate::runner::{Rules, Runner};
 use crate::shrink::{
-    FailingRun, Setup, Shrunk, Trials, mark_as_minimized, save_regression_test, shows_cause,
+    FailingRun, Setup, Shrunk, Trials, save_regression_test, shows_cause, store_minimized,
 };
 use crate::swarm::{Stage, Swarm};
 use crate::trial::lock;
@@ -266,12 +266,7 @@ impl Investigator<'_> {
         let report = match minimized {
             Some(evidence) => {
                 let spec = group.failure.reproducing(&evidence.spec);
-                let mut report = evidence.store(spec.clone(), self.runner)?;
-                if let Some(directory) = &report.run.directory {
-                    mark_as_minimized(directory)?;
-                }
-                self.runner.present(&spec, &mut report)?;
-                report
+                store_minimized(evidence, &spec, self.runner)?
             }
             None => self.unstored_report(shrunk),
         };

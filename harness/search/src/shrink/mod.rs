@@ -34,11 +34,12 @@ use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{InputFile, RunSpec, UsageError};
 use swelkie_store::paths::relative_to_current_dir;
+use swelkie_store::report::Report;
 use swelkie_store::{RunError, regular_file};
 
 use self::trials::Confirmation;
 use super::observer::{Event, Observer};
-use super::trial::SearchOptions;
+use super::trial::{Evidence, SearchOptions};
 use crate::runner::Runner;
 
 pub(super) use regression::save_regression_test;
@@ -136,7 +137,7 @@ pub struct StoredFailure<'a> {
 }
 
 /// Reproduces a stored run, saves it as `regression.toml` in the run's directory, and minimizes it.
-/// Saves no test if the run is [already a result of shrinking](mark_as_minimized).
+/// Saves no test if the run is already a result of shrinking.
 ///
 /// # Errors
 /// Returns an error if the failure cannot be reproduced, or if the harness fails.
@@ -190,13 +191,21 @@ pub fn shrink(
     }
 }
 
-/// Marks the run in `directory` as a result of shrinking. The user may shrink it further, but it
-/// must not become a regression test, which a repaired program could fail.
+/// Stores the `evidence` of a minimized run as a run of `spec`, and makes it the latest run.
 ///
-/// # Errors
-/// Returns an error if the directory is not writable.
-pub fn mark_as_minimized(directory: &Path) -> io::Result<()> {
-    regular_file::write(&directory.join(MINIMIZED), "")
+/// The run is marked as a result of shrinking. The user may shrink it further, but it must not
+/// become a regression test, which a repaired program could fail.
+pub(super) fn store_minimized(
+    evidence: &Evidence,
+    spec: &RunSpec,
+    runner: &dyn Runner,
+) -> Result<Report, RunError> {
+    let mut report = evidence.store(spec.clone(), runner)?;
+    if let Some(directory) = &report.run.directory {
+        regular_file::write(&directory.join(MINIMIZED), "")?;
+    }
+    runner.present(spec, &mut report)?;
+    Ok(report)
 }
 
 /// Returns the setup of a stored run, with the faults that it had, whether scheduled or random.
@@ -291,6 +300,22 @@ impl Shrunk {
             runs: trials.runs(),
         };
         (shrunk, trials.take_error())
+    }
+
+    /// Stores the trial in which the minimized run has failed, and returns its report. The run is
+    /// not executed again, because a live run could then pass by chance.
+    ///
+    /// Returns `None` if shrinking stopped before a trial had confirmed the failure.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be written.
+    pub fn store(&self, runner: &dyn Runner) -> Result<Option<Report>, RunError> {
+        match &self.minimized.evidence {
+            Some(evidence) if self.is_confirmed => {
+                store_minimized(evidence, &evidence.spec, runner).map(Some)
+            }
+            _ => Ok(None),
+        }
     }
 
     /// Returns a shell command that repeats the minimized run, for use if that run is not stored.

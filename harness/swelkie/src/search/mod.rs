@@ -39,7 +39,6 @@ pub use hunt::Hunt;
 pub use swelkie_search::{
     Coverage, DEFAULT_RUNS, DRAWN_OPTIONS, Event, FailingRun, HuntError, KindCoverage, Observer,
     OptionalFault, Reproduction, ShrinkError, Shrunk, Undecided, create_hunt_directory,
-    mark_as_minimized,
 };
 
 /// Minimizes a stored run, which may have been started in any directory, in the run's

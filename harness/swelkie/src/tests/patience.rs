@@ -641,10 +641,17 @@ fn shrinking_waits_out_a_long_recovery_only_at_its_start_and_end() {
     LONG_RUNS.store(0, Ordering::Relaxed);
 
     let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
-    let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
+    let mut shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
     assert!(shrunk.is_complete && shrunk.minimized.report.faults.is_empty());
     assert_eq!(shrunk.spec.recovery, Some(recovery));
+
+    // The run that is stored is the confirmation, which is not executed again.
+    let minimized = shrunk.store(&options.harness).unwrap().unwrap();
+    assert_eq!(minimized.spec.recovery, Some(recovery));
     assert_eq!(LONG_RUNS.load(Ordering::Relaxed), 2);
+
+    shrunk.is_confirmed = false;
+    assert!(shrunk.store(&options.harness).unwrap().is_none());
 }
 
 /// An observer that makes a `Blank<true>` slow, and interrupts, once a hunt has a smaller run.
