@@ -17,7 +17,7 @@ use swelkie::{
     Report, RunError, RunSpec, Seed, TopologyChoice, UsageError, Validity,
 };
 use swelkie_analysis::warnings::Warnings;
-use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_checkers::set::{ACKNOWLEDGED_LOST, Presence};
 use swelkie_engine::Progress;
 use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, OperationTable};
@@ -273,9 +273,19 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
 
     // The number of lost values is unknown unless every node has answered its final read.
     let metrics = &report.metrics;
-    let lost = metrics.get(&format!("{WORKLOAD}.{ACKNOWLEDGED_LOST}"))?;
-    let acknowledged = metrics.count_of(&format!("{WORKLOAD}.acknowledged-count"));
-    let reached_all = acknowledged - lost.as_f64() as u64;
+    metrics.get(&format!("{WORKLOAD}.{ACKNOWLEDGED_LOST}"))?;
+    if metrics.count_of(&format!("{WORKLOAD}.acknowledged-count")) == 0 {
+        return None;
+    }
+
+    // Count a value whether or not it was acknowledged. A node may answer its client only once its
+    // peers have the value, and the client may have given up by then.
+    let values = &report.values;
+    let reached_all = (0..VALUES_PER_RUN as u32)
+        .filter(|&value| {
+            (0..values.nodes.len()).all(|node| values.get(value, node) == Presence::Present)
+        })
+        .count() as u64;
 
     // The nodes count as still sending if they sent anything in the second half of the wait.
     // Looking only at the last instant would miss a node with a slow timer.
@@ -289,12 +299,11 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
     let planned_end = report.milestones.zero? + report.spec.time_limit() + wait;
     let is_overdue = report.milestones.end_of_recovery().since(planned_end) > wait / 100;
 
-    (acknowledged > 0).then(|| ProgramRun {
-        acknowledged,
+    Some(ProgramRun {
         reached_all,
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
         median_time: report.time_to_all(None, "p50"),
-        is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
+        is_spreading: !values.is_complete() && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
         wait,
         is_overdue,

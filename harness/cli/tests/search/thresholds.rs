@@ -234,6 +234,24 @@ fn every_value_is_sent_to_a_node_that_is_slow_to_answer() {
 
 #[test]
 #[ignore = "slow"]
+fn value_counts_if_it_arrives_although_its_client_gave_up() {
+    let project = Project::new();
+    project.write("confirming.py", include_str!("../nodes/confirming.py"));
+    let search = project.run(
+        "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 --loss 20% \
+         -- confirming.py {k}",
+    );
+
+    // The nodes never resend. So 80% of the values arrive, but only 64% are also confirmed.
+    let reached: f64 = row(&search.stdout, "k=2")[1]
+        .trim_end_matches('%')
+        .parse()
+        .unwrap();
+    assert!((73.0..88.0).contains(&reached), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn slow_run_of_a_search_is_explained() {
     let project = Project::new();
     // However fast the machine is, this run is slow.
@@ -359,7 +377,6 @@ fn values_that_a_program_refuses_do_not_reach_all_nodes() {
     let search =
         project.run("lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% -- picky.py {k}");
 
-    assert!(search.stdout.contains("refused them"), "{search}");
     assert!(search.stdout.contains("no tested setting of k"), "{search}");
 }
 

@@ -41,10 +41,9 @@ pub trait Program: Sync {
 /// The measurements of one run of a [`Program`].
 #[derive(Clone, Copy, Debug)]
 pub struct ProgramRun {
-    /// The number of values that a node acknowledged.
-    pub acknowledged: u64,
-    /// The number of values that were acknowledged and reached all nodes. All other values count as
-    /// lost, because a node could otherwise meet any target by refusing values.
+    /// The number of values that reached all nodes, whether or not they were acknowledged. The rest
+    /// of the [`VALUES_PER_RUN`] count as lost, because a node could otherwise meet any target by
+    /// refusing values.
     pub reached_all: u64,
     /// The number of messages between nodes. `None` if the nodes were still sending late in the
     /// [`wait`](Self::wait), so that the total is unknown.

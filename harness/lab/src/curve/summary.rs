@@ -430,9 +430,6 @@ impl Curve {
                 "Some times are missing, because Swelkie could not find the values in your nodes' messages.",
             );
         }
-        if self.all_runs().any(|run| run.acknowledged < VALUES_PER_RUN) {
-            notes.push("Some values count as lost because the nodes refused them, or did not answer in time.");
-        }
         notes
     }
 }

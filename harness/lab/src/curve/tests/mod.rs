@@ -68,7 +68,6 @@ impl Program for Model {
         let groups = (0..VALUES_PER_RUN / self.together).filter(|_| rng.random_bool(probability));
         let reached_all = groups.count() as u64 * self.together;
         Ok(Some(ProgramRun {
-            acknowledged: VALUES_PER_RUN,
             reached_all,
             messages: (!self.is_periodic).then_some((setting * VALUES_PER_RUN as f64) as u64),
             median_time: Some(Duration::from_millis(5)),
