@@ -211,13 +211,14 @@ fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Opti
         return None;
     }
 
-    // Of the measuring commands, only the search lacks these options.
+    // Of the measuring commands, only the search lacks these options. The suggested command names
+    // the default cluster of a search, because `compare` would otherwise use a grid of 25 nodes.
     for (key, value) in [(Key::Faults, "FILE"), (Key::Nemesis, "partition")] {
         if name == key.name() {
             return Some(format!(
                 "to inject faults, use `compare` with a contender for each setting, as in\n      \
-                 swelkie compare --sim --contender 'k3=./node 3' --contender 'k5=./node 5' \
-                 --{name} {value}"
+                 swelkie compare --contender 'k3=./node 3' --contender 'k5=./node 5' \\\n          \
+                 --sim --node-count 10 --topology total --{name} {value}"
             ));
         }
     }
@@ -335,9 +336,12 @@ mod tests {
             ("lab threshold --nodes 25", "`--node-count 25`"),
             (
                 "lab threshold --nemesis kill",
-                "swelkie compare --sim --contender",
+                "swelkie compare --contender",
             ),
-            ("lab threshold --faults=a.toml", "5' --faults FILE"),
+            (
+                "lab threshold --faults=a.toml",
+                "--node-count 10 --topology total --faults FILE",
+            ),
             ("lab threshold --sort median", "of `swelkie compare`"),
             ("compare --topolgy grid", "'--topology'"),
         ] {
