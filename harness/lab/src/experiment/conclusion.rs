@@ -516,6 +516,13 @@ pub(crate) fn describe_conditions(cell: &Cell, ineffective: &[Ineffective]) -> S
             ("nodes" | "topology", _) => {}
             ("loss", _) => others.push(format!("{} loss", exact_fraction(cell.loss))),
             ("faults", None) => others.push(format!("the faults of {value}")),
+            ("latency", None) => others.push(format!("latency {}", cell.latency)),
+            // A duration may be written as a bare number of milliseconds.
+            ("every" | "start" | "idle" | "horizon" | "round", None) => {
+                let is_bare = value.parse::<f64>().is_ok();
+                let unit = if is_bare { "ms" } else { "" };
+                others.push(format!("{name} {value}{unit}"));
+            }
             (_, None) => others.push(format!("{name} {value}")),
             _ => {}
         }

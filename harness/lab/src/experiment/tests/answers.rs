@@ -611,6 +611,17 @@ fn search(parameter: &str, conditions: &str) -> (Experiment, Vec<Threshold>) {
 }
 
 #[test]
+fn sentence_gives_each_duration_a_unit() {
+    let experiment = parse(
+        "[defaults]\nstrategy = 'flood'\nnodes = 5\nlatency = 100\nstart = 20\nhorizon = '2s'",
+    );
+    assert_eq!(
+        conclusion::describe_conditions(&experiment.unwrap().cells[0], &[]),
+        "On a complete graph of 5 nodes with latency 100ms, start 20ms and horizon 2s"
+    );
+}
+
+#[test]
 fn threshold_is_a_sentence_about_the_conditions_that_had_an_effect() {
     let fanout = "strategy = 'sample:fanout={fanout}'";
     let sentences = [
