@@ -34,6 +34,11 @@ pub struct Anomaly {
     pub kind: AnomalyKind,
     /// A short explanation of what happened, where and when, and what was expected.
     pub text: String,
+    /// For a crash, `text` without the time and the last message. Those differ even between nodes
+    /// that crash in the same way, so crashes are compared by this text.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub comparable_text: Option<String>,
     /// The value, key or id involved, as JSON text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
@@ -106,6 +111,7 @@ impl Anomaly {
             class: Class::of(&kind),
             kind,
             text: text.into(),
+            comparable_text: None,
             value: None,
             node: None,
             node_name: None,

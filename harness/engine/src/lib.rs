@@ -149,7 +149,7 @@ pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityR
 pub use heavy_traffic::{BusyLink, HeavyTraffic};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
-pub use lifecycle::{Breakdown, Membership, NodeExit, WriteOff, listed_actions};
+pub use lifecycle::{Breakdown, DeliveredMessage, Membership, NodeExit, WriteOff, listed_actions};
 pub use messaging::{
     Directory, DropReason, Traffic, UndeliveredLog, UndeliveredMessages, UndeliveredReason, Volume,
 };

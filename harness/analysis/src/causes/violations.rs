@@ -125,8 +125,9 @@ fn follows_from_crashes(
 
 /// Returns the first and last lines of an anomaly's text, with the node's name masked.
 fn outline(anomaly: &Anomaly) -> String {
-    let first = anomaly.text.lines().next().unwrap_or_default();
-    let last = anomaly.text.lines().next_back().unwrap_or_default();
+    let text = anomaly.comparable_text.as_ref().unwrap_or(&anomaly.text);
+    let first = text.lines().next().unwrap_or_default();
+    let last = text.lines().next_back().unwrap_or_default();
     let lines = format!("{first}\n{last}");
     match &anomaly.node_name {
         Some(node) => lines.replace(node, "#"),

@@ -1,5 +1,5 @@
-//! Reports the exits of nodes that did not count as crashes during the run, such as the exit of a
-//! node that was being removed, or of a node that `--restart` started again.
+//! Describes the exits of nodes. Also reports those that did not count as crashes during the run,
+//! such as the exit of a node that was being removed, or of a node that `--restart` started again.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -7,10 +7,40 @@ use std::fmt::Write as _;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{Anomaly, Validity, Verdict, ViolationKind};
 use swelkie_engine::{Crash, Exit, FinishedRun, NodeExit};
-use swelkie_protocol::text::counted;
+use swelkie_protocol::text::{counted, excerpt};
 use swelkie_store::report::{Warning, WarningKind};
 
 use super::stderr;
+
+/// The length at which the last message is truncated, so that it fits on one line.
+const MAX_QUOTED_MESSAGE: usize = 80;
+
+/// Returns the anomaly `crashed` for an `exit`. `description` is a sentence without a final period.
+pub(super) fn anomaly(run: &FinishedRun, exit: &NodeExit, description: &str) -> Anomaly {
+    let tail = &exit.report.stderr_tail;
+    let mut text = format!("at {}, {description}", exit.time);
+    // Quote the message without blaming it. A timer may have caused the crash, and the node may not
+    // have read the message yet.
+    if let Some(message) = &exit.last_message {
+        let _ = write!(
+            text,
+            "\nThe last message that was delivered to it, from {} at {}:\n  {}",
+            run.directory.name(message.src),
+            message.time,
+            excerpt(message.body.as_bytes(), MAX_QUOTED_MESSAGE),
+        );
+        stderr::append(&mut text, "\nIts stderr ends with:", tail.trim());
+    } else {
+        stderr::append_tail(&mut text, tail);
+    }
+
+    let mut comparable_text = description.to_owned();
+    stderr::append_tail(&mut comparable_text, tail);
+
+    let mut anomaly = Anomaly::new(ViolationKind::Crashed, text).with_class(exit.report.class());
+    anomaly.comparable_text = Some(comparable_text);
+    anomaly
+}
 
 /// The exits of one node in one kind of circumstance.
 struct Series<'a> {
@@ -19,6 +49,7 @@ struct Series<'a> {
     count: u64,
 }
 
+/// Returns the series of exits, in the order in which they began.
 fn series(run: &FinishedRun) -> impl Iterator<Item = Series<'_>> {
     let mut all = BTreeMap::new();
     for exit in &run.exits {
@@ -36,7 +67,10 @@ fn series(run: &FinishedRun) -> impl Iterator<Item = Series<'_>> {
             series.count += 1;
         }
     }
-    all.into_values()
+
+    let mut all: Vec<Series> = all.into_values().collect();
+    all.sort_by_key(|series| series.first.time);
+    all.into_iter()
 }
 
 /// Returns an anomaly for each series of exits. A later stage decides whether the circumstance of
@@ -48,11 +82,9 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
         if count > 1 {
             let _ = write!(text, " ({count} exits)");
         }
-        stderr::append_tail(&mut text, &first.report.stderr_tail);
 
         let time = first.time.nanos();
-        let mut anomaly =
-            Anomaly::new(ViolationKind::Crashed, text).with_class(first.report.class());
+        let mut anomaly = anomaly(run, first, &text);
         anomaly.node = Some(first.node);
         anomaly.time = Some(time);
         anomaly.scope = Scope::of_node(first.node, time..=time);

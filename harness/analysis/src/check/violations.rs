@@ -8,7 +8,7 @@ use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::{Cause, Reason, ViolationReport};
 
 use super::observations::Observations;
-use super::{Requirements, circumstances, sockets, stderr};
+use super::{Requirements, circumstances, exits, sockets, stderr};
 use crate::causes::discarded_reply;
 
 /// The protocol violations that make a run invalid.
@@ -35,10 +35,17 @@ impl Strictness {
 
 /// Returns the verdict on protocol violations.
 pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
+    // List the crashes in the order in which they happened, because one may have led to the next.
+    let mut violations: Vec<&Violation> = run.violations.iter().collect();
+    violations.sort_by_cached_key(|violation| (violation.kind, find_exit(run, violation)));
+
     let mut verdict = Verdict::valid();
-    for violation in run.violations.iter() {
+    for violation in violations {
         if requirements.strictness.rejects(violation.kind) {
-            let mut anomaly = Anomaly::new(violation.kind, describe(violation));
+            let mut anomaly = match find_exit(run, violation) {
+                Some(index) => exits::anomaly(run, &run.exits[index], &violation.description),
+                None => Anomaly::new(violation.kind, describe(violation)),
+            };
             if requirements.has_real_sockets
                 && let Some(advice) = sockets::suggest_simulation(&violation.stderr_tail)
             {
@@ -48,16 +55,20 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
             anomaly.node = Some(violation.node);
             anomaly.time = Some(violation.first_time.nanos());
             anomaly.crash.clone_from(&violation.crash);
-            if violation.kind == ViolationKind::Crashed
-                && let Some(exit) = run.exits.iter().rfind(|exit| exit.node == violation.node)
-            {
-                anomaly.class = exit.report.class();
-            }
             anomaly.scope = scope(run, violation);
             verdict.add_anomaly(Validity::Invalid, anomaly);
         }
     }
     verdict
+}
+
+/// If `violation` is a crash, returns the index of its exit in `run.exits`.
+fn find_exit(run: &FinishedRun, violation: &Violation) -> Option<usize> {
+    if violation.kind != ViolationKind::Crashed {
+        return None;
+    }
+    let mut exits = run.exits.iter();
+    exits.rposition(|exit| exit.node == violation.node)
 }
 
 fn scope(run: &FinishedRun, violation: &Violation) -> Scope {

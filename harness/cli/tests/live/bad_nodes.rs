@@ -192,6 +192,26 @@ fn early_successful_exit_is_a_crash() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn crashes_are_in_order_and_the_same_despite_their_times_in_simulation() {
+    let run = echo("exit-zero").nodes(4).with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(swelkie_protocol::Seed(1));
+        options.time_limit = Some(Duration::from_secs(10));
+    });
+    let report = run.report();
+    let json = report_json(&report);
+
+    let crashes = report.anomalies.iter().filter(|it| it.kind == "crashed");
+    assert!(crashes.clone().is_sorted_by_key(|it| it.time), "{json}");
+    assert!(!crashes.is_sorted_by_key(|it| &it.node_name), "{json}");
+
+    assert_eq!(report.causes.len(), 1, "{json}");
+    let text = report.causes[0].description(&report.anomalies);
+    assert!(text.contains("the same happened on"), "{text}");
+}
+
+#[test]
 fn segfault_reports_signal_name() {
     assert_simulated!(diagnose(
         "segfault",

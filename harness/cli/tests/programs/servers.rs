@@ -80,7 +80,9 @@ fn only_the_exit_of_a_server_is_a_crash() {
         let run = simulate(&project, &format!("{IDLE_RUN} --node-count 1 {adapter}"));
         let results = run.json();
         assert_eq!(results["validity"], validity, "{run}");
-        assert!(results["anomalies"].to_string().contains(words), "{run}");
+        let anomalies = results["anomalies"].to_string();
+        assert!(anomalies.contains(words), "{run}");
+        assert!(!anomalies.contains("last message"), "{run}");
     }
 }
 

@@ -14,8 +14,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_checkers::excuses::{self, CircumstanceKind};
-use swelkie_protocol::Time;
+use swelkie_network::Endpoint;
 use swelkie_protocol::text::counted;
+use swelkie_protocol::{Body, Time};
 
 use super::state::{Status, Stdin};
 use super::{Breakdown, Fleet};
@@ -46,6 +47,19 @@ pub struct NodeExit {
     pub is_before_init: bool,
     /// The circumstance in which the exit is expected, or `None` if the exit is a crash.
     pub excuse: Option<CircumstanceKind>,
+    /// The last message that was delivered to the incarnation that exited, if it got any.
+    pub last_message: Option<DeliveredMessage>,
+}
+
+/// A message that was delivered to a process. The process may not have read it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeliveredMessage {
+    /// The time of the delivery.
+    pub time: Time,
+    /// The sender.
+    pub src: Endpoint,
+    /// The message body.
+    pub body: Body,
 }
 
 /// A failure that ends the run. The run ends only once the processes in `exiting` have exited.
@@ -155,6 +169,7 @@ impl Fleet {
             report,
             is_before_init: matches!(self.process(node).status, Status::Spawning | Status::Init),
             excuse,
+            last_message: self.process(node).last_message.clone(),
         });
 
         match excuse {
@@ -220,7 +235,7 @@ impl Fleet {
         }
         let count = self.exits.iter().filter(|exit| exit.node == node).count();
         let problem = format!(
-            "{}, and was still exiting at {time}, although {} ({} in this run)",
+            "{}, and was still exiting after {} ({} in this run)",
             self.exits[index].report.status,
             if self.is_first_startup {
                 "--init-timeout had passed"
@@ -261,7 +276,8 @@ impl Fleet {
         self.spawn_queued(cx);
     }
 
-    /// Fails a node because of the exit with this `index`. `problem` is a verb phrase.
+    /// Fails a node because of the exit with this `index`. `problem` is a verb phrase. It must not
+    /// contain the time, because the crashes of different nodes are compared by their descriptions.
     pub(super) fn crash(&mut self, index: usize, problem: &str, cx: &mut Context) {
         self.exits[index].excuse = None;
         let NodeExit { node, time, .. } = self.exits[index];

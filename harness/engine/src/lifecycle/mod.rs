@@ -45,7 +45,7 @@ use exits::FatalFailure;
 use state::{NodeState, ProcessState, Status};
 
 pub use damage::{Breakdown, WriteOff};
-pub use exits::NodeExit;
+pub use exits::{DeliveredMessage, NodeExit};
 pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
 pub(crate) use startup::ControlReply;
@@ -210,6 +210,7 @@ impl Fleet {
             let state = &mut self.processes[process];
             state.starts += 1;
             state.owes_reply = false;
+            state.last_message = None;
             state.is_fresh = state.needs_wipe;
             state.was_wiped |= state.needs_wipe;
             if let Some(node) = state.kind.node() {
@@ -542,6 +543,15 @@ impl Fleet {
         } else {
             Reception::Queue
         }
+    }
+
+    /// Records that `packet` is being delivered to `process`.
+    pub(crate) fn note_delivery(&mut self, now: Time, process: ProcessId, packet: &Packet) {
+        self.processes[process].last_message = Some(DeliveredMessage {
+            time: now,
+            src: packet.src,
+            body: packet.payload.body.clone(),
+        });
     }
 
     /// Returns the reason why a message for `node` has been dropped, or `None` if the reason is an

@@ -19,6 +19,7 @@ use swelkie_protocol::Time;
 
 use super::dead_threads::DeadThread;
 use super::disk_errors::LatestDiskError;
+use super::exits::DeliveredMessage;
 use super::readiness::ClientPorts;
 use crate::messaging::Packet;
 use crate::process::{ProcessId, ProcessKind};
@@ -134,6 +135,8 @@ pub(super) struct ProcessState {
     pub was_wiped: bool,
 
     pub stdin: Stdin,
+    /// The last message that was delivered to the current or most recent incarnation.
+    pub last_message: Option<DeliveredMessage>,
     /// `true` if any incarnation has completed a line on stdout.
     pub has_written: bool,
     pub partial_line: Option<PartialLine>,
@@ -165,6 +168,7 @@ impl ProcessState {
             is_fresh: false,
             was_wiped: false,
             stdin: Stdin::Open,
+            last_message: None,
             has_written: false,
             partial_line: None,
             is_after_banner: false,

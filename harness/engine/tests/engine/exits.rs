@@ -88,6 +88,17 @@ fn node_that_keeps_exiting_has_crashed() {
 }
 
 #[test]
+fn exit_has_the_last_message_of_its_incarnation() {
+    let run = run(supervised(""), crash_loop);
+    for (exit, expected) in run.outcome.exits.iter().zip(["echo", "init"]) {
+        let message = exit.last_message.as_ref().unwrap();
+        assert_eq!(message.body.header().unwrap().kind, expected);
+        assert!(exit.time.since(message.time) < Duration::from_secs(1));
+    }
+    assert!(run.outcome.exits.len() >= 2);
+}
+
+#[test]
 fn node_that_keeps_exiting_may_need_one_that_is_down_for_good() {
     let kill = r#"fault = [{ kind = "kill", targets = "n1", at = "2s", forever = true }]"#;
     let run = run(supervised(kill), crash_loop);
