@@ -132,6 +132,15 @@ pub enum Stream {
     Stderr,
 }
 
+/// The amount of output that a node wrote to one stream.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WriteCount {
+    /// The number of system calls.
+    pub writes: u64,
+    /// The number of lines that those calls completed.
+    pub lines: u64,
+}
+
 /// Bytes that a node wrote to one stream at one time, without writing to the other in between.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutputChunk {

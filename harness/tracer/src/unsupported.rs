@@ -101,6 +101,9 @@ impl Tracer {
     pub fn has_stalled_threads(&self) -> bool {
         match self.0 {}
     }
+    pub fn take_stderr_count(&mut self, _: usize) -> crate::WriteCount {
+        match self.0 {}
+    }
     pub fn busy_wait_time(&self, _: usize) -> u64 {
         match self.0 {}
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use swelkie::RunSpec;
 use swelkie_engine::storm::REMEDY;
-use swelkie_engine::{HeavyTraffic, Progress, Stage};
+use swelkie_engine::{FragmentedStderr, HeavyTraffic, Progress, Stage};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{exact_duration, short_duration};
@@ -76,6 +76,7 @@ impl Watcher for RunProgress {
 pub(crate) struct SlownessNotes {
     has_shown_busy_wait: bool,
     has_shown_traffic: bool,
+    has_shown_stderr: bool,
 }
 
 impl SlownessNotes {
@@ -96,15 +97,40 @@ impl SlownessNotes {
             self.has_shown_traffic = true;
             print(&traffic_note(traffic, test));
         }
+        if let Some(stderr) = &progress.fragmented_stderr
+            && !self.has_shown_stderr
+        {
+            self.has_shown_stderr = true;
+            print(&stderr_note(stderr, test));
+        }
     }
+}
+
+/// Formats the words with which a note names its `test`, if there are several.
+fn name_test(test: Option<&str>) -> String {
+    match test {
+        Some(name) => format!("in `{}`, ", excerpt(name, MAX_NAME_LENGTH)),
+        None => String::new(),
+    }
+}
+
+/// Formats the note about a process of a slow simulation that logs each line in many pieces.
+fn stderr_note(stderr: &FragmentedStderr, test: Option<&str>) -> String {
+    format!(
+        "note: {}{} has written to stderr {} times for {} so far\n      \
+         Each write slows down the simulation.\n\
+         help: format each line before you write it, or run the test without `--sim`\n      \
+         In Rust, that is `let line = format!(\"{{values:?}}\"); eprintln!(\"{{line}}\");`.",
+        name_test(test),
+        stderr.name,
+        grouped(stderr.writes),
+        counted(stderr.lines, "line", "lines"),
+    )
 }
 
 /// Formats the note that shows what the nodes of a slow simulation are sending.
 fn traffic_note(traffic: &HeavyTraffic, test: Option<&str>) -> String {
-    let place = match test {
-        Some(name) => format!("in `{}`, ", excerpt(name, MAX_NAME_LENGTH)),
-        None => String::new(),
-    };
+    let place = name_test(test);
     let mut note = format!(
         "note: {place}the nodes have sent {} messages for {} so far\n      \
          A typical one has just gone from {} to {}:\n      \
@@ -209,6 +235,7 @@ mod tests {
             faults: vec!["partition n0 | n1 n2".to_owned(), "kill n3".to_owned()],
             busy_waiter: None,
             heavy_traffic: None,
+            fragmented_stderr: None,
         };
         assert_eq!(
             status_line(&progress, 5, Duration::from_secs(20)),
@@ -252,6 +279,21 @@ mod tests {
               {"type":"tell"}
         help: n1 has received 2,500 messages from n0 in the last simulated second
               If you did not intend that, pass on only what is new, and wait before resending.
+        "#);
+    }
+
+    #[test]
+    fn stderr_note_has_both_counts() {
+        let stderr = FragmentedStderr {
+            name: "n1".into(),
+            writes: 1_234_567,
+            lines: 1800,
+        };
+        insta::assert_snapshot!(stderr_note(&stderr, Some("3b")), @r#"
+        note: in `3b`, n1 has written to stderr 1,234,567 times for 1,800 lines so far
+              Each write slows down the simulation.
+        help: format each line before you write it, or run the test without `--sim`
+              In Rust, that is `let line = format!("{values:?}"); eprintln!("{line}");`.
         "#);
     }
 

@@ -378,11 +378,12 @@ fn is_sign_of_life(line: &str) -> bool {
 }
 
 /// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile and the
-/// [lines](is_sign_of_life) that depend on the load of the machine. The note about the traffic of a
-/// slow simulation depends on the machine too.
+/// [lines](is_sign_of_life) that depend on the load of the machine. The notes about a slow
+/// simulation depend on the machine too.
 pub(crate) fn text(bytes: &[u8]) -> String {
     let traffic_note = r"(?m)^note: .*the nodes have sent .* so far\n.*\n.*\n(help: .*\n.*\n)?";
-    regex_lite::Regex::new(traffic_note)
+    let stderr_note = r"(?m)^note: .* has written to stderr .* so far\n.*\nhelp: .*\n.*\n";
+    regex_lite::Regex::new(&format!("{traffic_note}|{stderr_note}"))
         .expect("a regular expression")
         .replace_all(&String::from_utf8_lossy(bytes), "")
         .split_inclusive('\n')

@@ -6,6 +6,8 @@ With an argument, it fails at its fifth `echo` request:
   crash     logs a reason, reports more assertions than fit into a crash excerpt, and exits
   disagree  reports a second value for the key that it reported at `init`
   mismatch  returns the wrong text
+
+With the argument `pieces`, it does not fail, but logs a line in many pieces for each request.
 """
 
 import json
@@ -54,6 +56,9 @@ def main():
     for count, line in enumerate(sys.stdin):
         message = json.loads(line)
         body = message["body"]
+        if failure == "pieces":
+            for _ in range(1000):
+                os.write(sys.stderr.fileno(), b".")
         log(f"handling {body['type']}")
 
         reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}

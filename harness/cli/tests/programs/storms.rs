@@ -13,7 +13,9 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::{Report, WarningKind};
 
 use crate::common::project::Project;
-use crate::common::{Run, command, eventually, report_json, split_words, warning_text};
+use crate::common::{
+    Run, command, eventually, nodes_directory, report_json, split_words, warning_text,
+};
 
 /// Returns a run of three nodes that take `delay_ms` milliseconds to handle each message.
 fn cluster(script: &str, delay_ms: &str) -> Run {
@@ -263,4 +265,28 @@ fn slow_simulation_shows_its_traffic_once() {
 
     let progress = project.read("stderr");
     assert_eq!(progress.matches("A typical one").count(), 1, "{progress}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_simulation_shows_its_writes_to_stderr_once() {
+    // The note is due after some real time, so the run goes on until the test ends it.
+    let project = Project::new();
+    let line = "test -w echo --sim --node-count 1 --time-limit 100h --seed 1 --no-report --bin";
+    let mut child = command(project.root(), &split_words(line))
+        .arg(nodes_directory().join("logging_echo.py"))
+        .args(["--", "pieces"])
+        .stdout(Stdio::null())
+        .stderr(File::create(project.path("stderr")).unwrap())
+        .spawn()
+        .unwrap();
+    eventually("the note", || {
+        project.read("stderr").contains("format each line")
+    });
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    child.wait().unwrap();
+
+    let progress = project.read("stderr");
+    let notes = progress.matches("n0 has written to stderr").count();
+    assert_eq!(notes, 1, "{progress}");
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use swelkie_engine::{Engine, HeavyTraffic, Input, Progress};
+use swelkie_engine::{Engine, HeavyTraffic, Input};
 use swelkie_protocol::Time;
 use swelkie_store::Watcher;
 use swelkie_store::report::{Warning, WarningKind};
@@ -13,7 +13,7 @@ use super::console_log::ConsoleLog;
 /// The wall time after which the next flush and the next progress update are due.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// The wall time after which a simulation counts as slow, so that the watcher is told about its
-/// traffic.
+/// traffic and its logging.
 const SLOW_SIMULATION: Duration = Duration::from_secs(10);
 
 /// Flushes the journal to the store and notifies the watcher.
@@ -67,13 +67,15 @@ impl<'a> Recorder<'a> {
             return;
         }
 
-        if self.heavy_traffic.is_none() && self.started.elapsed() >= SLOW_SIMULATION {
-            self.heavy_traffic = engine.heavy_traffic(now);
+        let mut progress = engine.progress(now);
+        if self.started.elapsed() >= SLOW_SIMULATION {
+            if self.heavy_traffic.is_none() {
+                self.heavy_traffic = engine.heavy_traffic(now);
+            }
+            progress.heavy_traffic.clone_from(&self.heavy_traffic);
+            progress.fragmented_stderr = engine.fragmented_stderr();
         }
-        self.watcher.progress(&Progress {
-            heavy_traffic: self.heavy_traffic.clone(),
-            ..engine.progress(now)
-        });
+        self.watcher.progress(&progress);
         self.last_update = Instant::now();
         if let Some(signal) = self.watcher.stop()
             && !engine.is_finished()
