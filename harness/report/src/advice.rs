@@ -29,7 +29,8 @@ pub fn for_cause(report: &Report, cause: &Cause) -> Option<&'static str> {
         }
         Reason::StaleRead => {
             "`seq-kv` and `lww-kv` may return stale values. With `seq-kv`, write a new value \
-             first; later reads by the same node then see all earlier writes."
+             first; later reads by the same node then see all earlier writes. A `cas` from a \
+             value to itself is not such a write, because it changes nothing."
         }
         Reason::FailedCas => {
             "a failed `cas` is taken for a success. Read again, and retry until it succeeds."

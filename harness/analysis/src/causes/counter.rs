@@ -138,13 +138,16 @@ fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
     if !counter::is_possible_sum(records.history, corrected.try_into().ok()?) {
         return None;
     }
-    let returned = match read.returned {
-        Some(version) => format!("the stale value {}", log.writes[version].excerpt),
-        None => "no value".to_owned(),
+    let answer = match read.returned.map(|version| &log.writes[version].excerpt) {
+        Some(value) if read.is_cas => {
+            format!("accepted a `cas` from the stale value {value} to itself")
+        }
+        Some(value) => format!("returned the stale value {value}"),
+        None => "returned no value".to_owned(),
     };
     let current = &log.writes[read.current?];
     Some(format!(
-        "{} returned {returned} for key {}, which had been {} since {}",
+        "{} {answer} for key {}, which had been {} since {}",
         location.service,
         short(&location.key),
         current.excerpt,

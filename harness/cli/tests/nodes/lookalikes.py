@@ -5,6 +5,7 @@ Counters in seq-kv:
   shared-key     adds to one key with a read and a write
   own-key        does the same with a key for each node, on which its own requests race
   stale          adds with cas, but may read a stale sum
+  confirms       like stale, but reads until a cas from the sum to itself succeeds
   ignores-cas    like stale, but ignores a failed cas. Also counts requests with a read and a write
   from-memory    writes its subtotal from memory, and may read stale subtotals
 Counters that gossip only after an add:
@@ -84,7 +85,7 @@ def on_add(body):
         yield from increment("sum", delta, "cas-once")
     else:
         key = me if BUG == "own-key" else "sum"
-        yield from increment(key, delta, "cas" if BUG == "stale" else "write")
+        yield from increment(key, delta, "cas" if BUG in ("stale", "confirms") else "write")
 
 
 def on_gossip(body):
@@ -101,6 +102,8 @@ def on_read(_):
         return {"messages": sorted(values)}
     if GOSSIPS:
         return {"value": sum(subtotals.values())}
+    if BUG == "confirms":
+        return {"value": (yield from increment("sum", 0, "cas"))}
     total = 0
     for key in nodes if BUG in ("own-key", "from-memory") else ["sum"]:
         total += yield from get(key)

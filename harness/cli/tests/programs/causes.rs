@@ -611,6 +611,17 @@ fn stale_read_is_blamed_only_if_the_stored_sum_is_right() {
         let report = first_failure(bug, "wrong-sum/stale-read");
         assert_eq!(report.causes.len(), 1, "{}", summary(&report, false));
     }
+
+    // A `cas` from a value to itself is a read, so the key last changed with an add.
+    let report = first_failure("confirms", "wrong-sum/stale-read");
+    let text = report.causes[0].description(&report.anomalies);
+    let pattern = r"accepted a `cas` from the stale value \d+ to itself .* since ([\d.]+) s";
+    let found = regex_lite::Regex::new(pattern).unwrap().captures(text);
+    let since: f64 = found.unwrap_or_else(|| panic!("{text}"))[1]
+        .parse()
+        .unwrap();
+    assert!(since < 5.0, "{text}");
+
     // All of these sums are too low, but only a stale read makes them differ.
     for seed in 1..=4 {
         let report = simulate_lookalike("g-counter", "ignores-cas", seed, "");

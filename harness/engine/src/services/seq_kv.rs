@@ -61,7 +61,7 @@ impl Default for SeqKv {
 
 impl Service for SeqKv {
     fn name(&self) -> &'static str {
-        "seq-kv"
+        SeqKv::NAME
     }
 
     fn request_types(&self) -> &'static [&'static str] {
@@ -70,7 +70,7 @@ impl Service for SeqKv {
 
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body {
         respond(body, |request| {
-            let KeyOperation { key, action } = KeyOperation::parse("seq-kv", request)?;
+            let KeyOperation { key, action } = KeyOperation::parse(SeqKv::NAME, request)?;
 
             // A request that changes nothing can be served from a stale state.
             let picked = self.pick_state(client, rng);
@@ -105,6 +105,9 @@ fn changed_value<'v>(effect: &Transition<'v>, current: Option<&str>) -> Option<&
 }
 
 impl SeqKv {
+    /// The id to which nodes send their requests.
+    pub const NAME: &str = "seq-kv";
+
     fn with_limit(limit: usize) -> SeqKv {
         SeqKv {
             values: BTreeMap::new(),

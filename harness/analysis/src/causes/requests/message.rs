@@ -28,7 +28,7 @@ pub(super) struct RpcMessage {
     pub key: Option<String>,
     /// The value that is written or was read, as canonical JSON.
     pub value: Option<String>,
-    /// The value that a `cas` expects, as JSON.
+    /// The value that a `cas` expects, as canonical JSON.
     pub from: Option<String>,
     /// `true` for the error that a key does not exist.
     pub is_not_found: bool,
@@ -77,7 +77,7 @@ impl RpcMessage {
             key: body.key.map(canonical_text),
             // A cas has its new value in `to`.
             value: body.to.or(body.value).map(canonical_text),
-            from: body.from.map(RawValue::to_string),
+            from: body.from.map(canonical_text),
             is_not_found: body.code.is_some_and(|code| {
                 serde_json::from_str(code.get()).ok() == Some(ErrorCode::KeyDoesNotExist.code())
             }),

@@ -6,6 +6,7 @@ use std::hash::BuildHasher as _;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use serde_json::Value;
 use swelkie_checkers::Nanos;
+use swelkie_engine::services::SeqKv;
 use swelkie_protocol::text::short;
 
 use super::message::{RequestId, RpcMessage};
@@ -88,6 +89,8 @@ pub(in crate::causes) struct CasAttempt {
 /// A read whose reply was delivered.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::causes) struct Read {
+    /// `true` if the request was a `cas` from a value to itself, which only confirmed that value.
+    pub is_cas: bool,
     pub sent: Nanos,
     pub received: Nanos,
     /// The version that was returned, or `None` if the key was not found.
@@ -110,6 +113,8 @@ pub(super) struct Request {
     value: Option<String>,
     /// The [step](CasAttempt::step) of a `cas`.
     step: Option<i128>,
+    /// `true` if the new value is the one that the request expects.
+    keeps_value: bool,
     sent: Nanos,
     newest_read: Option<usize>,
 }
@@ -151,6 +156,7 @@ impl ServiceTracker {
                 .then(|| sum(message.value.as_deref()) - sum(message.from.as_deref()));
             let request = Request {
                 step,
+                keeps_value: message.from == message.value,
                 newest_read: state.and_then(|state| *state.newest_reads.get(node)?),
                 location,
                 value: message.value.clone(),
@@ -172,18 +178,25 @@ impl ServiceTracker {
         }
 
         let returned = match (&*message.kind, &request.value) {
+            // Treat a `cas` from a value to itself as a read, because `seq-kv` may answer it from
+            // an old state. If the key has never held the value, the `cas` has created the key.
+            ("cas_ok", Some(value))
+                if request.keeps_value
+                    && request.location.service == SeqKv::NAME
+                    && state.version_of(value).is_some() =>
+            {
+                state.version_of(value)
+            }
             ("write_ok" | "cas_ok", Some(value)) => {
                 state.store(time, message, &request, value);
                 return None;
             }
-            ("read_ok", _) => {
-                let hash = FxBuildHasher.hash_one(message.value.as_deref()?);
-                Some(*state.versions.get(&hash)?)
-            }
+            ("read_ok", _) => Some(state.version_of(message.value.as_deref()?)?),
             (_, None) if message.is_not_found => None,
             _ => return None,
         };
         let read = Read {
+            is_cas: message.kind == "cas_ok",
             sent: request.sent,
             received: time,
             returned,
@@ -225,6 +238,11 @@ impl ServiceTracker {
 }
 
 impl KeyState {
+    /// Returns the latest version whose value is `text`, if the key has ever held that value.
+    fn version_of(&self, text: &str) -> Option<usize> {
+        self.versions.get(&FxBuildHasher.hash_one(text)).copied()
+    }
+
     /// Records that `reply` confirms the `request` to store `text`.
     fn store(&mut self, time: Nanos, reply: &RpcMessage, request: &Request, text: &str) {
         let version = self.log.writes.len();
@@ -305,5 +323,50 @@ fn count_elements(value: &Value, path: u64, counts: &mut BTreeMap<Element, usize
             }
         }
         Value::Null | Value::Bool(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the log of a key on which n0 has made a successful `cas` for each pair of values.
+    fn log_after(service: &str, changes: &[(u64, u64)]) -> KeyLog {
+        let mut tracker = ServiceTracker::default();
+        for (msg_id, (from, to)) in (0..).zip(changes) {
+            let message = |kind: &str, is_reply| RpcMessage {
+                request: RequestId {
+                    sender: "n0".to_owned(),
+                    msg_id,
+                },
+                server: service.to_owned(),
+                is_reply,
+                kind: kind.to_owned(),
+                key: Some("0".to_owned()),
+                value: Some(to.to_string()),
+                from: Some(from.to_string()),
+                is_not_found: false,
+            };
+            for message in [message("cas", false), message("cas_ok", true)] {
+                if let Some(in_flight) = tracker.on_send(0, &message) {
+                    tracker.on_deliver(0, &in_flight);
+                }
+            }
+        }
+        tracker.finish().pop_first().unwrap().1
+    }
+
+    #[test]
+    fn cas_to_the_same_value_is_a_read_only_of_an_existing_key_of_seq_kv() {
+        // The first `cas` creates the key.
+        let log = log_after("seq-kv", &[(1, 1), (1, 2), (1, 1)]);
+        assert_eq!(log.writes.len(), 2);
+        let [read] = log.reads["n0"][..] else {
+            panic!("{log:?}");
+        };
+        assert_eq!((read.returned, read.current), (Some(0), Some(1)));
+
+        let log = log_after("lww-kv", &[(1, 2), (2, 2)]);
+        assert_eq!((log.writes.len(), log.reads.len()), (2, 0));
     }
 }
