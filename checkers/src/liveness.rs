@@ -12,6 +12,8 @@
 //!                      └ unresponsive from here: 3 requests over 3 timeouts
 //! ```
 
+use std::collections::BTreeSet;
+
 use swelkie_protocol::text::{excerpt, short};
 
 use crate::excuses::Scope;
@@ -334,6 +336,42 @@ fn describe_earlier_timeouts(
     ))
 }
 
+/// Two requests to a node that seems silent, but may only be ignoring one kind of request.
+pub struct SelectiveSilence<'a> {
+    /// A request that timed out. No request of its kind has succeeded on any node.
+    ignored: &'a Operation,
+    /// A later request of another kind, which the node answered.
+    answered: &'a Operation,
+}
+
+/// Returns the evidence that `node` need not have hung, if its final silence consists of requests
+/// that never succeeded, and it has answered another request after such a one.
+///
+/// For example, a node may never reply to reads. It then seems to fall silent as soon as all of its
+/// clients are waiting for a read.
+#[must_use]
+pub fn selective_silence(history: &History, node: usize) -> Option<SelectiveSilence<'_>> {
+    let answered = last_reply(history, node)?;
+    let mut requests = history.operations.iter().filter(|each| each.node == node);
+
+    // Consider all kinds of request in the silence. If one of them used to work, the node really
+    // has stopped answering.
+    let ignored_kinds: BTreeSet<&str> = requests
+        .clone()
+        .filter(|request| is_unanswered(history, request) && !request.is_affected())
+        .map(|request| request.f)
+        .collect();
+    let mut operations = history.operations.iter().chain(&history.probes);
+    if ignored_kinds.contains(answered.f)
+        || operations.any(|each| each.outcome == Outcome::Ok && ignored_kinds.contains(each.f))
+    {
+        return None;
+    }
+
+    let ignored = requests.find(|each| ignored_kinds.contains(each.f) && timed_out(each))?;
+    (ignored.invoked < answered.invoked).then_some(SelectiveSilence { ignored, answered })
+}
+
 fn unresponsive(
     history: &History,
     node: usize,
@@ -352,14 +390,21 @@ fn unresponsive(
     });
     let first = simultaneous.unwrap_or(first);
     let request = &history.operations[first];
-    let mut text = format!(
-        "{} {}; the first request that it left unanswered was `{}`{}",
-        history.nodes[node].name,
-        describe_silence(history, node, request_type),
-        short(request_type(request)),
-        history.when("at", request.invoked),
-    );
-    text.extend(describe_earlier_timeouts(history, first, request_type));
+    let name = &history.nodes[node].name;
+    let mut text = match selective_silence(history, node) {
+        Some(SelectiveSilence { ignored, answered }) => format!(
+            "{name} answered `{}`, but `{}` never succeeded",
+            short(request_type(answered)),
+            short(request_type(ignored)),
+        ),
+        None => format!(
+            "{name} {}; the first request that it left unanswered was `{}`{}{}",
+            describe_silence(history, node, request_type),
+            short(request_type(request)),
+            history.when("at", request.invoked),
+            describe_earlier_timeouts(history, first, request_type).unwrap_or_default(),
+        ),
+    };
     if !is_unresponsive(history, &last.unanswered) {
         text +=
             ". The run ended too soon to tell whether the node has hung; increase the time limit";
@@ -493,6 +538,38 @@ mod tests {
             describe(&[ok(0, 1), info(100, 5100)], 5500),
             "stopped answering after its last timely reply to `add` at 0.001 s"
         );
+    }
+
+    #[test]
+    fn request_that_never_succeeded_is_not_called_a_hang() {
+        // n0 ignores a read, answers an add, and then ignores its final reads.
+        let describe = |extend: fn(&mut HistoryBuilder)| {
+            let mut builder = HistoryBuilder::new(2);
+            builder.read(0, Phase::Main, info(1, 11), &[]);
+            builder.add(0, 0, ok(12, 13));
+            for start in [20, 30, 40] {
+                builder.read(0, Phase::Final, info(start, start + 10), &[]);
+            }
+            extend(&mut builder);
+
+            let mut verdict = Verdict::valid();
+            check(&builder.build(), &mut verdict);
+            verdict.anomalies.remove(0).text
+        };
+        assert_eq!(
+            describe(|_| {}),
+            "n0 answered `add`, but `read` never succeeded"
+        );
+
+        let after_a_hang = describe(|builder| {
+            builder.add(0, 1, info(50, 60));
+        });
+        let after_a_success = describe(|builder| {
+            builder.read(1, Phase::Final, ok(50, 51), &[0]);
+        });
+        for text in [after_a_hang, after_a_success] {
+            assert!(text.starts_with("n0 stopped answering"), "{text}");
+        }
     }
 
     #[test]

@@ -32,9 +32,16 @@ pub fn is_hang(anomaly: &Anomaly) -> bool {
 }
 
 /// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
-/// of `anomaly`, or else about the nearest fault. Returns `None` if no fault has started.
+/// of `anomaly`, or else about the nearest fault. Returns `None` if no fault has started, or
+/// if the node only left requests unanswered that never succeeded, with or without faults.
 pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun) -> Option<String> {
     let history = &run.history;
+    if anomaly.kind == AnomalyKind::Unresponsive
+        && liveness::selective_silence(history, node).is_some()
+    {
+        return None;
+    }
+
     let faults = &run.faults;
     let since = match run.stuck_member() {
         Some(stuck) if anomaly.kind == AnomalyKind::StoppedAnswering => stuck.last_answer.time,

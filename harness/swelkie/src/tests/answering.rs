@@ -326,6 +326,21 @@ fn silence_during_the_last_reads_is_traced_to_the_first_ignored_read() {
     );
 }
 
+#[test]
+fn faults_are_no_suspects_for_a_request_that_never_succeeded() {
+    let spec = spec("g-counter").time_limit(Duration::from_secs(30));
+    let fault = r#"kind = "partition", targets = ["n1"], at = "1s", for = "1s""#;
+    let checked = run(with_fault(spec, fault), Mode::Simulated, |request| {
+        ignore_if(request.kind == "read")
+    });
+
+    let text = checked.text();
+    assert!(
+        text.ends_with(" answered `add`, but `read` never succeeded"),
+        "{text}"
+    );
+}
+
 /// Hides the number of attempts and the times from 100 s on, which depend on the retry policy.
 fn without_wait(text: &str) -> String {
     let mut words: Vec<&str> = Vec::new();
