@@ -201,8 +201,9 @@ pub struct MessageField {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "kebab-case")]
 pub enum RouteDoubt {
-    /// Values traveled in a form that Swelkie does not recognize.
-    #[error("a node got a value in a way that Swelkie cannot see, such as a range or a file")]
+    /// A node returned a value before any message was seen to deliver it. That happens with ranges
+    /// or shared files, but also with plain values if a node falls behind with its messages.
+    #[error("Swelkie could not tell which messages carried the values")]
     Unreadable,
     /// A field may be a digest, which lists values without delivering them.
     #[error("several message fields list the values, and too few reads show which delivers them")]

@@ -270,6 +270,6 @@ fn path_that_contradicts_a_read_is_withheld() {
     let (_directory, archive) = store_run(true, &messages);
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
-    assert!(text.contains("a node got a value in a way"), "{text}");
+    assert!(text.contains("could not tell which messages"), "{text}");
     assert!(!text.contains("without it"), "{text}");
 }
