@@ -336,40 +336,47 @@ fn describe_earlier_timeouts(
     ))
 }
 
-/// Two requests to a node that seems silent, but may only be ignoring one kind of request.
-pub struct SelectiveSilence<'a> {
-    /// A request that timed out. No request of its kind has succeeded on any node.
-    ignored: &'a Operation,
-    /// A later request of another kind, which the node answered.
-    answered: &'a Operation,
-}
-
-/// Returns the evidence that `node` need not have hung, if its final silence consists of requests
-/// that never succeeded, and it has answered another request after such a one.
+/// Returns a request that `node` has left unanswered, if the node need not have hung. That is the case
+/// if its final silence consists of kinds of request that never succeeded, and some node has gone on
+/// to answer another request after ignoring such a one.
 ///
-/// For example, a node may never reply to reads. It then seems to fall silent as soon as all of its
-/// clients are waiting for a read.
+/// For example, a program may never reply to reads. Each node then seems to fall silent as soon as
+/// all of its clients are waiting for a read.
 #[must_use]
-pub fn selective_silence(history: &History, node: usize) -> Option<SelectiveSilence<'_>> {
-    let answered = last_reply(history, node)?;
-    let mut requests = history.operations.iter().filter(|each| each.node == node);
-
+pub fn ignored_request(history: &History, node: usize) -> Option<&Operation> {
     // Consider all kinds of request in the silence. If one of them used to work, the node really
     // has stopped answering.
-    let ignored_kinds: BTreeSet<&str> = requests
-        .clone()
-        .filter(|request| is_unanswered(history, request) && !request.is_affected())
-        .map(|request| request.f)
+    let unanswered: Vec<&Operation> = history
+        .operations
+        .iter()
+        .filter(|each| each.node == node && is_unanswered(history, each) && !each.is_affected())
         .collect();
+    let ignored_kinds: BTreeSet<&str> = unanswered.iter().map(|request| request.f).collect();
     let mut operations = history.operations.iter().chain(&history.probes);
-    if ignored_kinds.contains(answered.f)
-        || operations.any(|each| each.outcome == Outcome::Ok && ignored_kinds.contains(each.f))
+    if operations.any(|each| each.outcome == Outcome::Ok && ignored_kinds.contains(each.f))
+        || last_reply(history, node).is_some_and(|reply| ignored_kinds.contains(reply.f))
     {
         return None;
     }
 
-    let ignored = requests.find(|each| ignored_kinds.contains(each.f) && timed_out(each))?;
-    (ignored.invoked < answered.invoked).then_some(SelectiveSilence { ignored, answered })
+    // Accept the evidence of any node, because the clients of this one may by chance have sent
+    // nothing else.
+    let has_gone_on = (0..history.nodes.len()).any(|witness| {
+        let Some(reply) = last_reply(history, witness) else {
+            return false;
+        };
+        history.operations.iter().any(|earlier| {
+            earlier.node == witness
+                && earlier.invoked < reply.invoked
+                && ignored_kinds.contains(earlier.f)
+                && timed_out(earlier)
+        })
+    });
+    if has_gone_on {
+        unanswered.first().copied()
+    } else {
+        None
+    }
 }
 
 fn unresponsive(
@@ -391,24 +398,29 @@ fn unresponsive(
     let first = simultaneous.unwrap_or(first);
     let request = &history.operations[first];
     let name = &history.nodes[node].name;
-    let mut text = match selective_silence(history, node) {
-        Some(SelectiveSilence { ignored, answered }) => format!(
-            "{name} answered `{}`, but `{}` never succeeded",
-            short(request_type(answered)),
-            short(request_type(ignored)),
-        ),
-        None => format!(
-            "{name} {}; the first request that it left unanswered was `{}`{}{}",
+    let text = if let Some(ignored) = ignored_request(history, node) {
+        let ignored = short(request_type(ignored));
+        match last_reply(history, node) {
+            Some(reply) => format!(
+                "{name} answered `{}`, but `{ignored}` never succeeded",
+                short(request_type(reply))
+            ),
+            None => format!("{name} did not answer `{ignored}`, which never succeeded"),
+        }
+    } else {
+        let mut text = format!(
+            "{name} {}; the first request that it left unanswered was `{}`{}",
             describe_silence(history, node, request_type),
             short(request_type(request)),
             history.when("at", request.invoked),
-            describe_earlier_timeouts(history, first, request_type).unwrap_or_default(),
-        ),
+        );
+        text.extend(describe_earlier_timeouts(history, first, request_type));
+        if !is_unresponsive(history, &last.unanswered) {
+            text += ". The run ended too soon to tell whether the node has hung; increase the \
+                     time limit";
+        }
+        text
     };
-    if !is_unresponsive(history, &last.unanswered) {
-        text +=
-            ". The run ended too soon to tell whether the node has hung; increase the time limit";
-    }
 
     // Cite the first request, which shows when the silence began, and then the requests that no
     // fault affected, which prove it.
@@ -570,6 +582,46 @@ mod tests {
         for text in [after_a_hang, after_a_success] {
             assert!(text.starts_with("n0 stopped answering"), "{text}");
         }
+    }
+
+    #[test]
+    fn one_node_can_show_that_a_request_is_ignored() {
+        // Only n0 gets another request after its first read. n2 gets nothing but reads.
+        let describe = |witness_goes_on: bool| {
+            let mut builder = HistoryBuilder::new(3);
+            builder.add(1, 0, ok(0, 1));
+            builder.read(0, Phase::Main, info(1, 11), &[]);
+            if witness_goes_on {
+                builder.add(0, 1, ok(12, 13));
+            }
+            for start in [20, 30, 40] {
+                builder.read(1, Phase::Final, info(start, start + 10), &[]);
+                builder.read(2, Phase::Final, info(start, start + 10), &[]);
+            }
+
+            let mut verdict = Verdict::valid();
+            check(&builder.build(), &mut verdict);
+            let texts: Vec<String> = verdict
+                .anomalies
+                .into_iter()
+                .map(|each| each.text)
+                .collect();
+            texts.join("\n")
+        };
+
+        let text = describe(true);
+        assert!(
+            text.contains("n1 answered `add`, but `read` never succeeded"),
+            "{text}"
+        );
+        assert!(
+            text.contains("n2 did not answer `read`, which never succeeded"),
+            "{text}"
+        );
+
+        // Without that evidence, the first read may have made each node hang.
+        let text = describe(false);
+        assert!(text.contains("n1 stopped answering"), "{text}");
     }
 
     #[test]

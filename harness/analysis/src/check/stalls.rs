@@ -37,7 +37,7 @@ pub fn is_hang(anomaly: &Anomaly) -> bool {
 pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun) -> Option<String> {
     let history = &run.history;
     if anomaly.kind == AnomalyKind::Unresponsive
-        && liveness::selective_silence(history, node).is_some()
+        && liveness::ignored_request(history, node).is_some()
     {
         return None;
     }
