@@ -9,7 +9,8 @@ use swelkie_protocol::NodeId;
 use crate::messaging::Directory;
 use crate::process::ProcessId;
 
-/// The number of writes from which a process is worth mentioning.
+/// The number of writes from which fragmented logging is worth mentioning. It applies to all
+/// processes together, because they share the time of the simulation.
 const MIN_WRITES: u64 = 50_000;
 /// The number of writes per line from which formatting a line first would save most of that time.
 /// An `eprintln!` with two simple arguments makes half as many.
@@ -34,7 +35,7 @@ struct Count {
 
 impl Count {
     fn is_fragmented(&self) -> bool {
-        self.writes >= MIN_WRITES && self.writes >= MIN_WRITES_PER_LINE * self.lines
+        self.writes >= MIN_WRITES_PER_LINE * self.lines
     }
 }
 
@@ -49,13 +50,20 @@ impl StderrCounts {
         count.lines += lines;
     }
 
-    /// Returns the process with the most writes, among those whose stderr is fragmented.
+    /// Returns the process with the most writes among those whose stderr is fragmented, if they have
+    /// made enough writes to matter.
+    fn worst(&self) -> Option<(&ProcessId, &Count)> {
+        let fragmented = self.0.iter().filter(|(_, count)| count.is_fragmented());
+        let total: u64 = fragmented.clone().map(|(_, count)| count.writes).sum();
+        if total < MIN_WRITES {
+            return None;
+        }
+        fragmented.max_by_key(|(_, count)| count.writes)
+    }
+
+    /// Describes the process whose fragmented stderr slows down the simulation most, if there is one.
     pub(crate) fn most_fragmented(&self, directory: &Directory) -> Option<FragmentedStderr> {
-        let (&process, count) = self
-            .0
-            .iter()
-            .filter(|(_, count)| count.is_fragmented())
-            .max_by_key(|(_, count)| count.writes)?;
+        let (&process, count) = self.worst()?;
         Some(FragmentedStderr {
             name: directory.process_name(process).clone(),
             writes: count.writes,
@@ -70,10 +78,17 @@ mod tests {
 
     #[test]
     fn requires_many_writes_in_total_and_for_each_line() {
-        let is_fragmented = |writes, lines| Count { writes, lines }.is_fragmented();
-        assert!(is_fragmented(100_000, 1000));
-        assert!(is_fragmented(100_000, 0));
-        assert!(!is_fragmented(1000, 10));
-        assert!(!is_fragmented(1_000_000, 200_000));
+        let is_noticed = |processes: usize, writes, lines| {
+            let mut counts = StderrCounts::default();
+            for process in 0..processes {
+                counts.add(ProcessId::of_node(process), writes, lines);
+            }
+            counts.worst().is_some()
+        };
+        assert!(is_noticed(1, 100_000, 1000));
+        assert!(is_noticed(1, 100_000, 0));
+        assert!(is_noticed(25, 4000, 40));
+        assert!(!is_noticed(1, 4000, 40));
+        assert!(!is_noticed(25, 1_000_000, 200_000));
     }
 }
