@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{Anomaly, Validity, Verdict, ViolationKind};
 use swelkie_engine::{Crash, Exit, FinishedRun, NodeExit};
-use swelkie_protocol::text::{counted, excerpt};
+use swelkie_protocol::text::{counted, excerpt, short};
 use swelkie_store::report::{Warning, WarningKind};
 
 use super::stderr;
@@ -22,14 +22,20 @@ pub(super) fn anomaly(run: &FinishedRun, exit: &NodeExit, description: &str) -> 
     // Quote the message without blaming it. A timer may have caused the crash, and the node may not
     // have read the message yet.
     if let Some(message) = &exit.last_message {
+        // Name the type, because many JSON libraries put it at the end, where the quotation is cut.
+        let verb_phrase = match message.body.header() {
+            Ok(header) if !header.kind.is_empty() => format!("was `{}`", short(&*header.kind)),
+            _ => "came".to_owned(),
+        };
         let _ = write!(
             text,
-            "\nThe last message that was delivered to it, from {} at {}:\n  {}",
+            "\nThe last message delivered to it {verb_phrase} from {} at {}. That need not be the \
+             cause.\n  {}",
             run.directory.name(message.src),
             message.time,
             excerpt(message.body.as_bytes(), MAX_QUOTED_MESSAGE),
         );
-        stderr::append(&mut text, "\nIts stderr ends with:", tail.trim());
+        stderr::append(&mut text, "\nThe node's stderr ends with:", tail.trim());
     } else {
         stderr::append_tail(&mut text, tail);
     }
