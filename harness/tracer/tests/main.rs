@@ -90,6 +90,20 @@ fn can_disable_aslr() -> bool {
     attempt.join().unwrap().is_ok()
 }
 
+/// Returns the virtual time at which a running `node` continues. Panics after an hour of virtual time,
+/// so that a program that never ends cannot block a test forever.
+fn next_time(tracer: &Tracer, node: usize, now: u64) -> u64 {
+    const DEADLINE: Duration = Duration::from_secs(3600);
+
+    let wakeup = tracer.next_wakeup(node);
+    let time = wakeup.expect("a running program has a wakeup").max(now);
+    assert!(
+        Duration::from_nanos(time) < DEADLINE,
+        "the program does not end"
+    );
+    time
+}
+
 /// Traces a program until it exits with `status`. Returns its timestamped output chunks and the time
 /// of its exit.
 fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
@@ -114,10 +128,7 @@ fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
             assert_eq!(sources, [&Nondeterminism::HostPids]);
             return (chunks, now);
         }
-        now = tracer
-            .next_wakeup(node)
-            .expect("a running program has a wakeup")
-            .max(now);
+        now = next_time(&tracer, node, now);
     }
 }
 
@@ -295,7 +306,7 @@ fn child_of_another_thread_keeps_no_file_open() {
     let node = tracer.attach(spawn(&program)).unwrap();
     let mut now = 0;
     while tracer.exit_status(node).is_none() {
-        let wakeup = tracer.next_wakeup(node).unwrap().max(now);
+        let wakeup = next_time(&tracer, node, now);
         // Only the program's `poll` waits this long, during which the tracer holds a duplicate.
         if wakeup - now > 500_000_000 {
             request.send(()).unwrap();
@@ -329,8 +340,8 @@ fn changes_to_stdin_are_seen_after_a_wait_for_it() {
     let node = tracer.attach(spawn(&program)).unwrap();
 
     let mut now = 0;
-    while let Some(wakeup) = tracer.next_wakeup(node) {
-        now = wakeup.max(now);
+    while tracer.next_wakeup(node).is_some() {
+        now = next_time(&tracer, node, now);
         assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
     }
 
@@ -369,7 +380,7 @@ fn nonblocking_poll_does_not_resolve_a_refusal() {
 
     let mut now = 0;
     while tracer.exit_status(node).is_none() {
-        now = tracer.next_wakeup(node).unwrap().max(now);
+        now = next_time(&tracer, node, now);
         assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
     }
 
