@@ -108,8 +108,8 @@ struct Group {
     seed: u64,
     /// The text of the warning in that run.
     text: String,
-    /// The panic or stack trace that belongs to the text. Empty for most warnings.
-    stderr: String,
+    /// The lines below the text, such as a stack trace. Empty for most warnings.
+    evidence: String,
 }
 
 impl Group {
@@ -118,16 +118,16 @@ impl Group {
             runs: 1,
             seed,
             text,
-            stderr: String::new(),
+            evidence: String::new(),
         }
     }
 
     fn merge(&mut self, other: &Group) {
         self.runs += other.runs;
-        if (other.seed, &other.text, &other.stderr) < (self.seed, &self.text, &self.stderr) {
+        if (other.seed, &other.text, &other.evidence) < (self.seed, &self.text, &self.evidence) {
             self.seed = other.seed;
             self.text.clone_from(&other.text);
-            self.stderr.clone_from(&other.stderr);
+            self.evidence.clone_from(&other.evidence);
         }
     }
 
@@ -143,7 +143,7 @@ impl Group {
                 self.seed
             );
         }
-        stderr::append(&mut text, ":", &self.stderr);
+        stderr::append(&mut text, ":", &self.evidence);
         text
     }
 }
@@ -181,7 +181,7 @@ fn violation_groups(report: &Report, seed: u64) -> BTreeMap<GroupKey, Group> {
             groups
                 .entry(GroupKey::Violation(violation.kind))
                 .or_insert_with(|| Group {
-                    stderr: violation.stderr_tail.clone(),
+                    evidence: Vec::from_iter(violation.evidence()).join("\n"),
                     ..Group::new(seed, format!("{kind}: {}", violation.description))
                 });
         }

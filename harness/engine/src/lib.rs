@@ -152,7 +152,9 @@ pub use fragmented_stderr::FragmentedStderr;
 pub use heavy_traffic::{BusyLink, HeavyTraffic};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
-pub use lifecycle::{Breakdown, DeliveredMessage, Membership, NodeExit, WriteOff, listed_actions};
+pub use lifecycle::{
+    Breakdown, DeliveredMessage, Membership, NodeExit, ThreadDeath, WriteOff, listed_actions,
+};
 pub use messaging::{
     Directory, DropReason, Traffic, UndeliveredLog, UndeliveredMessages, UndeliveredReason, Volume,
 };

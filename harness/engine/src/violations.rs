@@ -10,6 +10,8 @@ use swelkie_checkers::Crash;
 pub use swelkie_checkers::ViolationKind;
 use swelkie_protocol::{NodeId, Time};
 
+use crate::lifecycle::ThreadDeath;
+
 /// The number of characters of a message or a line that a description quotes.
 pub(crate) const MAX_QUOTED_MESSAGE: usize = 120;
 /// The number of characters of a single field or name that a description quotes.
@@ -37,6 +39,9 @@ pub struct Violation {
     /// The signature by which a crash or a dead thread is recognized.
     #[serde(skip)]
     pub crash: Option<Box<Crash>>,
+    /// For a dead thread, the time of its death and the last message before that.
+    #[serde(skip)]
+    pub thread_death: Option<Box<ThreadDeath>>,
     /// `true` if the description of the node's startup timeout quotes this violation.
     #[serde(skip)]
     pub is_quoted: bool,
@@ -106,6 +111,7 @@ impl ViolationLog {
                 description: description(),
                 stderr_tail: String::new(),
                 crash: None,
+                thread_death: None,
                 is_quoted: false,
             });
         violation.count += 1;
@@ -161,11 +167,12 @@ impl ViolationLog {
         }
     }
 
-    /// Attaches the runtime's report to the dead thread of `node`.
-    pub(crate) fn attach_thread_report(&mut self, node: usize, report: &LoggedPanic) {
+    /// Attaches the record of its `death` to the dead thread of `node`.
+    pub(crate) fn attach_thread_death(&mut self, node: usize, death: &ThreadDeath) {
         if let Some(violation) = self.entries.get_mut(&(ViolationKind::DeadThread, node)) {
-            violation.stderr_tail.clone_from(&report.excerpt);
-            violation.crash = report.crash.clone().map(Box::new);
+            violation.stderr_tail.clone_from(&death.report.excerpt);
+            violation.crash = death.report.crash.clone().map(Box::new);
+            violation.thread_death = Some(Box::new(death.clone()));
         }
     }
 

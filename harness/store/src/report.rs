@@ -245,6 +245,10 @@ pub struct ViolationReport {
     /// The end of the node's stderr, if it may explain the violation.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
+    /// For a dead thread, the lines that introduce `stderr_tail`. They say when the thread died, and
+    /// quote the last message before that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<String>,
     /// `true` if an anomaly already quotes the description, for example as the reason for a startup
     /// timeout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -255,6 +259,13 @@ pub struct ViolationReport {
 }
 
 impl ViolationReport {
+    /// Returns the lines that are shown below the description: the context, and then the node's
+    /// stderr. They are not escaped.
+    pub fn evidence(&self) -> impl Iterator<Item = &str> {
+        let context = self.context.as_deref().unwrap_or_default();
+        context.lines().chain(self.stderr_tail.lines())
+    }
+
     /// Returns the kinds of those `violations` that Maelstrom may reject.
     #[must_use]
     pub fn rejected_by_maelstrom(violations: &[ViolationReport]) -> Vec<&str> {

@@ -7,37 +7,35 @@ use std::fmt::Write as _;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{Anomaly, Validity, Verdict, ViolationKind};
 use swelkie_engine::{Crash, Exit, FinishedRun, NodeExit};
-use swelkie_protocol::text::{counted, excerpt, short};
+use swelkie_protocol::text::counted;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::stderr;
-
-/// The length at which the last message is truncated, so that it fits on one line.
-const MAX_QUOTED_MESSAGE: usize = 80;
+use super::{last_message, stderr};
 
 /// Returns the anomaly `crashed` for an `exit`. `description` is a sentence without a final period.
 pub(super) fn anomaly(run: &FinishedRun, exit: &NodeExit, description: &str) -> Anomaly {
+    // Start with the death of a thread. If `main` passes its input to a worker that has died, the
+    // process exits only at the next message, which has nothing to do with the bug. Quote that
+    // message too, because the two failures may be unrelated.
+    let mut facts = Vec::new();
+    if let Some(death) = &exit.thread_death {
+        facts.push(last_message::describe_thread_death(run, exit.node, death));
+    }
+    if let Some(message) = &exit.last_message {
+        match &exit.thread_death {
+            Some(death) if death.last_message == exit.last_message => {}
+            Some(_) => facts.push(last_message::describe(run, message, "before the exit")),
+            None => facts.push(last_message::describe(run, message, "to it")),
+        }
+    }
+
     let tail = &exit.report.stderr_tail;
     let mut text = format!("at {}, {description}", exit.time);
-    // Quote the message without blaming it. A timer may have caused the crash, and the node may not
-    // have read the message yet.
-    if let Some(message) = &exit.last_message {
-        // Name the type, because many JSON libraries put it at the end, where the quotation is cut.
-        let verb_phrase = match message.body.header() {
-            Ok(header) if !header.kind.is_empty() => format!("was `{}`", short(&*header.kind)),
-            _ => "came".to_owned(),
-        };
-        let _ = write!(
-            text,
-            "\nThe last message delivered to it {verb_phrase} from {} at {}. That need not be the \
-             cause.\n  {}",
-            run.directory.name(message.src),
-            message.time,
-            excerpt(message.body.as_bytes(), MAX_QUOTED_MESSAGE),
-        );
-        stderr::append(&mut text, "\nThe node's stderr ends with:", tail.trim());
-    } else {
+    if facts.is_empty() {
         stderr::append_tail(&mut text, tail);
+    } else {
+        let _ = write!(text, "\n{}", facts.join("\n"));
+        stderr::append(&mut text, "\nThe node's stderr ends with:", tail.trim());
     }
 
     let mut comparable_text = description.to_owned();

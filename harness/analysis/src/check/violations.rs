@@ -8,7 +8,7 @@ use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::{Cause, Reason, ViolationReport};
 
 use super::observations::Observations;
-use super::{Requirements, circumstances, exits, sockets, stderr};
+use super::{Requirements, circumstances, exits, last_message, sockets, stderr};
 use crate::causes::discarded_reply;
 
 /// The protocol violations that make a run invalid.
@@ -44,7 +44,7 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
         if requirements.strictness.rejects(violation.kind) {
             let mut anomaly = match find_exit(run, violation) {
                 Some(index) => exits::anomaly(run, &run.exits[index], &violation.description),
-                None => Anomaly::new(violation.kind, describe(violation)),
+                None => anomaly(run, violation),
             };
             if requirements.has_real_sockets
                 && let Some(advice) = sockets::suggest_simulation(&violation.stderr_tail)
@@ -106,17 +106,35 @@ pub(super) fn blames_all_lagging_nodes(run: &FinishedRun, circumstances: &[Circu
     !lagging.is_empty() && lagging.iter().all(|each| is_blamed(each.node))
 }
 
+/// Returns the anomaly for a `violation` other than a crash.
+fn anomaly(run: &FinishedRun, violation: &Violation) -> Anomaly {
+    let plain_text = describe(violation);
+    let Some(context) = context(run, violation) else {
+        return Anomaly::new(violation.kind, plain_text);
+    };
+
+    let mut text = format!("{}\n{context}", violation.description);
+    stderr::append(&mut text, "", &violation.stderr_tail);
+    let mut anomaly = Anomaly::new(violation.kind, text);
+    anomaly.comparable_text = Some(plain_text);
+    anomaly
+}
+
+/// Returns the lines that introduce the error of a dead thread. They say when the thread died, and
+/// quote the last message before that.
+fn context(run: &FinishedRun, violation: &Violation) -> Option<String> {
+    let death = violation.thread_death.as_ref()?;
+    let facts = last_message::describe_thread_death(run, violation.node, death);
+    Some(format!("{facts}\nThe error was:"))
+}
+
 /// Formats a violation with the end of the node's stderr, which often shows the reason.
 fn describe(violation: &Violation) -> String {
     let mut text = violation.description.clone();
     if violation.count > 1 {
         let _ = write!(text, " ({} times)", violation.count);
     }
-    if violation.kind == ViolationKind::DeadThread {
-        stderr::append(&mut text, ":", &violation.stderr_tail);
-    } else {
-        stderr::append_tail(&mut text, &violation.stderr_tail);
-    }
+    stderr::append_tail(&mut text, &violation.stderr_tail);
     text
 }
 
@@ -149,6 +167,7 @@ pub(super) fn non_fatal(
             first_ns: violation.first_time.nanos(),
             description: violation.description.clone(),
             stderr_tail: violation.stderr_tail.clone(),
+            context: context(run, violation),
             quoted: violation.is_quoted || quoted.contains(&violation.kind),
             fails_in_maelstrom: super::suits_maelstrom(run)
                 && ViolationKind::REJECTED_BY_MAELSTROM.contains(&violation.kind),

@@ -158,6 +158,7 @@ fn inject(directory: &Path, payload: &str) {
         first_ns: 7,
         description: format!("{text}\n{text}"),
         stderr_tail: text.clone(),
+        context: Some(text.clone()),
         quoted: false,
         fails_in_maelstrom: false,
     }];

@@ -43,6 +43,11 @@ def on_echo(mode):
         asyncio.run(in_task())
     elif mode == "crash":
         shut_down()
+    elif mode == "worker":
+        # The worker dies at the first request, and the process exits at the second.
+        if next(requests) == 2:
+            os._exit(1)
+        in_thread()
     elif mode == "disk":
         in_thread(store)
     else:
@@ -52,6 +57,7 @@ def on_echo(mode):
             traceback.print_exc()
 
 
+requests = iter([1, 2])
 signal.signal(signal.SIGTERM, shut_down)
 for line in sys.stdin:
     message = json.loads(line)

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use swelkie::Concurrency;
 use swelkie_engine::Rate;
-use swelkie_protocol::Seed;
+use swelkie_protocol::{Seed, Time};
 
 use super::unmodeled::{assert_invalid, assert_valid};
 use crate::common::{Run, nodes_directory, swelkie, text};
@@ -38,6 +39,46 @@ fn dead_thread_is_shown_and_fails_only_strict_runs() {
     assert_valid(&report);
     let summary = swelkie_report::summary::summary(&report, false);
     assert!(summary.contains("KeyError: 'no such peer'"), "{summary}");
+    assert!(summary.contains("by then was `echo`"), "{summary}");
+}
+
+/// Returns the `msg_id` of each message that `text` quotes.
+fn quoted_ids(text: &str) -> Vec<u64> {
+    text.lines()
+        .filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok())
+        .filter_map(|body| body["msg_id"].as_u64())
+        .collect()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn crash_quotes_the_message_before_a_dead_thread_first() {
+    for (mode, expected) in [("worker", &[1, 2][..]), ("crash", &[1])] {
+        let report = strict(mode)
+            .with(|options| options.concurrency = Some(Concurrency::PerNode(1)))
+            .report();
+        assert_invalid(&report, "crashed");
+
+        let text = &report.anomalies[0].text;
+        assert!(text.contains("(KeyError in dying_thread.py:13)"), "{text}");
+        assert_eq!(quoted_ids(text), expected, "{text}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn dead_threads_quote_their_message_and_are_still_grouped() {
+    let report = strict("thread").nodes(2).report();
+    assert_invalid(&report, "dead-thread");
+
+    let text = report.causes[0].description(&report.anomalies);
+    assert_eq!(quoted_ids(text), [1], "{text}");
+    assert!(text.ends_with("the same happened on n1."), "{text}");
+    for violation in &report.violations {
+        let time = Time(violation.first_ns).to_string();
+        assert!(violation.context.as_ref().unwrap().contains(&time));
+        assert!(!violation.description.contains(&time));
+    }
 }
 
 #[test]
@@ -72,7 +113,12 @@ fn passed_suite_shows_the_error_and_its_run() {
     arguments.extend([node.to_str().unwrap(), "--", "thread"]);
     let stdout = text(&swelkie(directory.path(), &arguments).stdout);
 
-    for expected in ["Passed", "line 13", "KeyError: 'no such peer'"] {
+    for expected in [
+        "Passed",
+        "line 13",
+        "KeyError: 'no such peer'",
+        "was `echo`",
+    ] {
         assert!(stdout.contains(expected), "{expected}: {stdout}");
     }
     let (_, rest) = stdout.split_once("The run is stored in ").expect(&stdout);

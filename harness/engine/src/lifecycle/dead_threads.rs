@@ -4,20 +4,32 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use super::Fleet;
+use super::{DeliveredMessage, Fleet};
 use crate::context::Context;
 use crate::violations::{LoggedPanic, ViolationKind};
 
-/// The first death of a thread of one node.
+/// The first panic or uncaught exception that one incarnation logged for a thread or a task.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ThreadDeath {
+    /// The time at which the runtime's report was first recognized.
+    pub time: Time,
+    /// The runtime's report.
+    pub report: LoggedPanic,
+    /// The last message that had been delivered to the incarnation by then, if it had got any.
+    pub last_message: Option<DeliveredMessage>,
+}
+
+/// The first death of a thread of one node that may count as a violation.
 pub(super) struct DeadThread {
     incarnation: u32,
-    time: Time,
-    report: LoggedPanic,
+    death: ThreadDeath,
 }
 
 impl Fleet {
-    /// Records the `report` that a thread has died, unless the process is shutting down or has a
-    /// reason to exit.
+    /// Records the `report` that a thread has died. A runtime writes its report in pieces, so this
+    /// is called again whenever the report grows.
+    ///
+    /// The death is no violation if the process is shutting down or has a reason to exit.
     pub(crate) fn on_thread_death(
         &mut self,
         now: Time,
@@ -25,19 +37,24 @@ impl Fleet {
         incarnation: u32,
         report: &LoggedPanic,
     ) {
-        let may_exit = self.may_exit(now, node);
-        let is_running = self.incarnation(node) == incarnation && self.is_alive(node);
-        let state = &mut self.nodes[node];
+        if self.incarnation(node) != incarnation {
+            return;
+        }
+        let is_unexpected = self.is_alive(node) && !self.may_exit(now, node);
 
+        let process = self.process_mut(node);
+        let death = process.thread_death.get_or_insert_with(|| ThreadDeath {
+            time: now,
+            report: report.clone(),
+            last_message: process.last_message.clone(),
+        });
+        death.report.clone_from(report);
+        let death = death.clone();
+
+        let state = &mut self.nodes[node];
         match &mut state.dead_thread {
-            Some(dead) if dead.incarnation == incarnation => dead.report.clone_from(report),
-            None if is_running && !may_exit => {
-                state.dead_thread = Some(DeadThread {
-                    incarnation,
-                    time: now,
-                    report: report.clone(),
-                });
-            }
+            Some(dead) if dead.incarnation == incarnation => dead.death = death,
+            None if is_unexpected => state.dead_thread = Some(DeadThread { incarnation, death }),
             _ => {}
         }
     }
@@ -49,16 +66,16 @@ impl Fleet {
         const EXIT_PERIOD: Duration = Duration::from_secs(1);
 
         let incarnation = self.incarnation(node);
-        self.nodes[node]
-            .dead_thread
-            .take_if(|dead| dead.incarnation == incarnation && now <= dead.time + EXIT_PERIOD);
+        self.nodes[node].dead_thread.take_if(|dead| {
+            dead.incarnation == incarnation && now <= dead.death.time + EXIT_PERIOD
+        });
     }
 
     /// Forgets the death of a thread at or after `since`.
     pub(super) fn forget_dead_thread_since(&mut self, since: Time, node: usize) {
         self.nodes[node]
             .dead_thread
-            .take_if(|dead| dead.time >= since);
+            .take_if(|dead| dead.death.time >= since);
     }
 
     /// Records the dead threads as violations, unless their process went on to crash. Call this at
@@ -73,10 +90,10 @@ impl Fleet {
             }
 
             let name = cx.directory.node_name(node);
-            cx.violations.record(ViolationKind::DeadThread, node, dead.time, || {
+            cx.violations.record(ViolationKind::DeadThread, node, dead.death.time, || {
                 format!("{name} kept running after a panic or an uncaught exception in a thread or task")
             });
-            cx.violations.attach_thread_report(node, &dead.report);
+            cx.violations.attach_thread_death(node, &dead.death);
         }
     }
 }

@@ -19,7 +19,7 @@ use swelkie_protocol::text::counted;
 use swelkie_protocol::{Body, Time};
 
 use super::state::{Status, Stdin};
-use super::{Breakdown, Fleet};
+use super::{Breakdown, Fleet, ThreadDeath};
 use crate::circumstances;
 use crate::context::{Context, Effect};
 use crate::io::{Exit, ExitReport, Output, SIGKILL};
@@ -49,6 +49,8 @@ pub struct NodeExit {
     pub excuse: Option<CircumstanceKind>,
     /// The last message that was delivered to the incarnation that exited, if it got any.
     pub last_message: Option<DeliveredMessage>,
+    /// The first death of one of that incarnation's threads, which may be its main thread.
+    pub thread_death: Option<ThreadDeath>,
 }
 
 /// A message that was delivered to a process. The process may not have read it.
@@ -170,6 +172,7 @@ impl Fleet {
             is_before_init: matches!(self.process(node).status, Status::Spawning | Status::Init),
             excuse,
             last_message: self.process(node).last_message.clone(),
+            thread_death: self.process(node).thread_death.clone(),
         });
 
         match excuse {

@@ -45,6 +45,7 @@ use exits::FatalFailure;
 use state::{NodeState, ProcessState, Status};
 
 pub use damage::{Breakdown, WriteOff};
+pub use dead_threads::ThreadDeath;
 pub use exits::{DeliveredMessage, NodeExit};
 pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
@@ -211,6 +212,7 @@ impl Fleet {
             state.starts += 1;
             state.owes_reply = false;
             state.last_message = None;
+            state.thread_death = None;
             state.is_fresh = state.needs_wipe;
             state.was_wiped |= state.needs_wipe;
             if let Some(node) = state.kind.node() {

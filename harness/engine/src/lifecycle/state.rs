@@ -17,7 +17,7 @@ use std::collections::{BTreeSet, VecDeque};
 use swelkie_faults::Request;
 use swelkie_protocol::Time;
 
-use super::dead_threads::DeadThread;
+use super::dead_threads::{DeadThread, ThreadDeath};
 use super::disk_errors::LatestDiskError;
 use super::exits::DeliveredMessage;
 use super::readiness::ClientPorts;
@@ -137,6 +137,8 @@ pub(super) struct ProcessState {
     pub stdin: Stdin,
     /// The last message that was delivered to the current or most recent incarnation.
     pub last_message: Option<DeliveredMessage>,
+    /// The first death of a thread of the current or most recent incarnation.
+    pub thread_death: Option<ThreadDeath>,
     /// `true` if any incarnation has completed a line on stdout.
     pub has_written: bool,
     pub partial_line: Option<PartialLine>,
@@ -169,6 +171,7 @@ impl ProcessState {
             was_wiped: false,
             stdin: Stdin::Open,
             last_message: None,
+            thread_death: None,
             has_written: false,
             partial_line: None,
             is_after_banner: false,

@@ -201,8 +201,8 @@ fn violation_item(violation: &ViolationReport) -> Markup {
                 (page::with_code(&first_line(&violation.description))) (occurrences)
             }
             (further_lines(&violation.description))
-            @if !violation.stderr_tail.is_empty() {
-                pre { @for text in violation.stderr_tail.lines() { (safe_line(text)) "\n" } }
+            @if violation.evidence().next().is_some() {
+                pre { @for text in violation.evidence() { (safe_line(text)) "\n" } }
             }
             button.jump type="button" data-time=(violation.first_ns) data-node=[attribute_name(&violation.node)] {
                 "Show at " (Time(violation.first_ns))

@@ -281,7 +281,7 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
             .collect();
         let label = out.paint(kind.as_str(), HINT);
         let mut text = safe(&same_kind[0].description) + &format_occurrences(&same_kind);
-        for line in same_kind[0].stderr_tail.lines() {
+        for line in same_kind[0].evidence() {
             text.push_str("\n  ");
             text.push_str(&line.replace('\t', "    "));
         }

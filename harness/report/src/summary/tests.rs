@@ -120,6 +120,7 @@ fn invalid() -> Report {
         first_ns: 1_500 * MS,
         description: "n1 wrote a line that is not JSON: `hello`; write logs to stderr".into(),
         stderr_tail: String::new(),
+        context: None,
         quoted: false,
         fails_in_maelstrom: true,
     }];
@@ -360,6 +361,7 @@ fn violations_are_grouped_by_kind() {
         first_ns: 227 * MS,
         description: format!("{node} did {}", kind.as_str()),
         stderr_tail: String::new(),
+        context: None,
         quoted: false,
         fails_in_maelstrom: true,
     };
