@@ -8,6 +8,9 @@ use super::{DeliveredMessage, Fleet};
 use crate::context::Context;
 use crate::violations::{LoggedPanic, ViolationKind};
 
+/// The time that a runtime may take to exit after its main thread has died.
+const EXIT_PERIOD: Duration = Duration::from_secs(1);
+
 /// The first panic or uncaught exception that one incarnation logged for a thread or a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ThreadDeath {
@@ -62,9 +65,6 @@ impl Fleet {
     /// Forgets a thread that died shortly before its process exited at `now`. That death is part of
     /// the exit, and not a separate violation.
     pub(super) fn forget_dying_thread(&mut self, now: Time, node: usize) {
-        /// The time that a runtime may take to exit after its main thread has died.
-        const EXIT_PERIOD: Duration = Duration::from_secs(1);
-
         let incarnation = self.incarnation(node);
         self.nodes[node].dead_thread.take_if(|dead| {
             dead.incarnation == incarnation && now <= dead.death.time + EXIT_PERIOD
@@ -80,12 +80,17 @@ impl Fleet {
 
     /// Records the dead threads as violations, unless their process went on to crash. Call this at
     /// the end of the run, when that is known.
-    pub(crate) fn report_dead_threads(&self, cx: &mut Context) {
+    pub(crate) fn report_dead_threads(&self, now: Time, cx: &mut Context) {
         for (node, state) in self.nodes.iter().enumerate() {
             let Some(dead) = &state.dead_thread else {
                 continue;
             };
             if self.process(node).has_failed() && self.incarnation(node) == dead.incarnation {
+                continue;
+            }
+            // If all nodes panic at startup, the first exit ends the run. The other nodes have not
+            // kept running, but have only not finished exiting yet.
+            if self.has_crash_ended_startup() && now <= dead.death.time + EXIT_PERIOD {
                 continue;
             }
 

@@ -412,6 +412,14 @@ impl Fleet {
         failure.exiting.extend(exiting);
     }
 
+    /// Returns `true` if the run ends because a node has exited during the first startup.
+    pub(super) fn has_crash_ended_startup(&self) -> bool {
+        self.fatal_failure.as_ref().is_some_and(|failure| {
+            let is_node = self.processes[failure.process].kind.node().is_some();
+            is_node && failure.kind == Some(ViolationKind::Crashed)
+        })
+    }
+
     /// Returns the reason why a failure ends the run, once all the evidence has arrived.
     ///
     /// Live nodes start a few milliseconds apart, and so time out a few milliseconds apart. After

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{
     Config, Directory, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
-    JournalConfig, NetworkConfig, Output, ProcessId, ProcessInput, ProcessKind, Rate, Recovery,
-    ViolationKind, services,
+    JournalConfig, LoggedPanic, NetworkConfig, Output, ProcessId, ProcessInput, ProcessKind, Rate,
+    Recovery, ViolationKind, services,
 };
 use swelkie_faults::Participants;
 use swelkie_network::Latency;
@@ -38,6 +38,8 @@ pub(crate) enum Reaction {
     /// Exits with status 1.
     Exit,
     ExitWith(ExitReport),
+    /// Logs the death of a thread, and neither replies nor exits.
+    Panic,
 }
 
 /// The behavior of a correct `echo` node.
@@ -285,6 +287,13 @@ impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
                 self.report(process, ProcessInput::Line(message.to_string().into()));
             }
             Reaction::Ignore => {}
+            Reaction::Panic => {
+                let report = LoggedPanic {
+                    excerpt: "thread 'main' panicked".to_owned(),
+                    crash: None,
+                };
+                self.report(process, ProcessInput::ThreadDied(report.into()));
+            }
             Reaction::Exit => self.exit(process, Exit::Code(1)),
             Reaction::ExitWith(report) => self.report(process, ProcessInput::Exited(report.into())),
         }

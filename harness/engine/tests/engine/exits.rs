@@ -99,6 +99,46 @@ fn exit_has_the_last_message_of_its_incarnation() {
 }
 
 #[test]
+fn exit_has_the_dead_thread_of_its_own_incarnation() {
+    let kill = r#"fault = [{ kind = "kill", targets = "n0", at = "2s", for = "1s" }]"#;
+    let run = run(config(1, kill), |delivery| {
+        if delivery.is("init") {
+            echo(delivery)
+        } else if delivery.time > seconds(6) {
+            Reaction::Exit
+        } else {
+            Reaction::Panic
+        }
+    });
+
+    let death = run.outcome.exits[0].thread_death.as_ref().unwrap();
+    assert!((seconds(3)..seconds(5)).contains(&death.time));
+    assert_eq!(death.last_message.as_ref().unwrap().time, death.time);
+}
+
+#[test]
+fn node_that_had_no_time_to_exit_has_not_kept_running() {
+    let run = run(config(2, ""), |delivery| match delivery.node {
+        0 => Reaction::Panic,
+        _ => Reaction::Exit,
+    });
+    assert_eq!(run.outcome.end_reason, EndReason::StartFailed { node: 1 });
+    assert_eq!(run.violations(), [(ViolationKind::Crashed, 1)]);
+}
+
+#[test]
+fn thread_that_died_long_before_a_failed_startup_is_reported() {
+    // n1 is restarted for three seconds, and then crashes.
+    let run = run(supervised(""), |delivery| match delivery.node {
+        0 => Reaction::Panic,
+        _ if delivery.time < since_spawn(3) => Reaction::Exit,
+        _ => Reaction::ExitWith(ExitReport::silent(Exit::Signal(11))),
+    });
+    assert_eq!(run.outcome.end_reason, EndReason::StartFailed { node: 1 });
+    assert!(run.violations().contains(&(ViolationKind::DeadThread, 0)));
+}
+
+#[test]
 fn node_that_keeps_exiting_may_need_one_that_is_down_for_good() {
     let kill = r#"fault = [{ kind = "kill", targets = "n1", at = "2s", forever = true }]"#;
     let run = run(supervised(kill), crash_loop);
