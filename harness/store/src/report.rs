@@ -286,6 +286,9 @@ pub struct LogLine {
     pub node: String,
     /// The line, truncated and escaped for display.
     pub text: String,
+    /// `true` if the node logged the line after the test, when its stdin was closed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub at_shutdown: bool,
 }
 
 /// The traffic on one directed link.

@@ -5,7 +5,8 @@ use std::process::Output;
 
 use serde_json::Value;
 
-use crate::common::{nodes_directory, swelkie, text};
+use crate::common::project::Project;
+use crate::common::{binary, nodes_directory, quote, swelkie, text};
 
 /// Runs one node of `logging_echo.py` for a second. `options` may end with the node's arguments.
 fn run_echo(directory: &Path, options: &str) -> Output {
@@ -125,6 +126,49 @@ fn log_lines_belong_to_their_incarnation() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn only_log_lines_from_the_shutdown_are_marked() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let console = text(&run_echo(directory, "--sim --log-stderr").stderr);
+
+    let entries = entries(directory, "--all");
+    let last_lines: Vec<&str> = entries
+        .iter()
+        .filter(|entry| entry["at_shutdown"] == true)
+        .map(name)
+        .collect();
+    assert_eq!(last_lines, ["last line without a newline"]);
+
+    for output in [console, show(directory, "--all")] {
+        assert_eq!(output.matches("after the test").count(), 1, "{output}");
+        assert!(output.contains("was closed) last line"), "{output}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn summary_quotes_the_log_of_the_shutdown_separately() {
+    // The node loses values, and logs a line at its start and another at its end.
+    let project = Project::new();
+    let node = format!(
+        "echo starting >&2\n{} node broken-never-gossip\necho 'unexpected end' >&2",
+        quote(binary())
+    );
+    project.write_script("node", &node);
+    let run =
+        project.run("test -w broadcast --bin ./node --sim --node-count 2 --time-limit 2 --seed 1");
+
+    let lines: Vec<&str> = run.stdout.lines().map(str::trim).collect();
+    let heading = lines
+        .iter()
+        .position(|line| line.contains("after the test"));
+    let heading = heading.expect(&run.stdout);
+    assert!(lines[heading - 1].ends_with(": starting"), "{run}");
+    assert!(lines[heading + 1].ends_with(": unexpected end"), "{run}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn finding_of_a_hunt_has_its_log_lines() {
     let directory = tempfile::tempdir().unwrap();
@@ -143,7 +187,9 @@ fn live_log_lines_are_recorded() {
     let directory = tempfile::tempdir().unwrap();
     run_echo(directory.path(), "");
 
-    let entries = entries(directory.path(), "--all");
+    // The node logs each request before it replies, so none of those lines is from the shutdown.
+    let mut entries = entries(directory.path(), "--all");
+    entries.retain(|entry| entry["at_shutdown"] != true);
     assert!(count(&entries, "echo_ok") > 0);
     assert!(count(&entries, "handling echo") >= count(&entries, "echo_ok"));
 }

@@ -44,6 +44,7 @@ impl<C: Core> Driver<'_, C> {
         let stacks = self.collect_stacks().await?;
 
         let mut watches = self.watch_exits();
+        self.read_pending_logs().await?;
         self.close_inputs();
         self.let_exit(&mut watches).await?;
 
@@ -73,6 +74,17 @@ impl<C: Core> Driver<'_, C> {
             .iter()
             .filter_map(|node| ExitWatch::start(node, &table))
             .collect()
+    }
+
+    /// Reads what is already in the pipes, so that those lines are not marked as logged after the
+    /// test. Does not wait for further output.
+    async fn read_pending_logs(&mut self) -> Result<(), Error> {
+        // In the first turn, tokio finds the pipes that are readable. In the second, their tasks read
+        // them.
+        for _ in 0..2 {
+            self.turn(Time::ZERO, Time::ZERO).await?;
+        }
+        Ok(())
     }
 
     fn close_inputs(&mut self) {

@@ -40,9 +40,29 @@ pub struct ProcessEvent {
     pub node: String,
     /// The incarnation of the process, starting at 0.
     pub incarnation: u32,
+    /// `true` if the event was recorded after the test, once the driver had begun to close the stdin
+    /// of the processes. In a simulation, the time alone does not show that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub at_shutdown: bool,
     /// The type and payload of the event.
     #[serde(flatten)]
     pub activity: Activity,
+}
+
+impl ProcessEvent {
+    /// Returns the words that precede the event's text in a log or a timeline. They are empty for an
+    /// event during the test.
+    ///
+    /// Many nodes panic harmlessly when their stdin closes. Without these words, such a panic looks
+    /// like the cause of a failure.
+    #[must_use]
+    pub fn prefix(&self) -> &'static str {
+        if self.at_shutdown {
+            "(after the test, when stdin was closed) "
+        } else {
+            ""
+        }
+    }
 }
 
 /// The type and payload of a [`ProcessEvent`]. Text from a process is not escaped for display.

@@ -290,6 +290,7 @@ impl Journal {
         let event = ProcessEvent {
             node: origin.node.to_string(),
             incarnation: origin.incarnation,
+            at_shutdown: origin.is_at_shutdown,
             activity,
         };
         self.write_event(origin.time, LoggedEvent::Process(event));

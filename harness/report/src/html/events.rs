@@ -312,7 +312,8 @@ impl<'a> EventReader<'a> {
     }
 
     fn on_process(&mut self, time: Nanos, process: ProcessEvent) {
-        let (kind, text) = describe_activity(&process.activity);
+        let (kind, mut text) = describe_activity(&process.activity);
+        text.insert_str(0, process.prefix());
         let note = Note {
             process: Some(process.node),
             incarnation: process.incarnation,

@@ -11,7 +11,7 @@ use swelkie_store::report::{Cause, LogLine, Report, ViolationReport};
 use crate::advice;
 use crate::counterexample::{self, Cluster};
 use crate::page::{self, first_line, further_lines, safe_line};
-use crate::summary::is_reported;
+use crate::summary::{format_logs, is_reported};
 
 /// Longer names are not written to `data-*` attributes.
 const MAX_NAME_BYTES: usize = 200;
@@ -169,7 +169,7 @@ pub(super) fn last_logs(lines: &[LogLine]) -> Markup {
     }
 
     let quoted = html! {
-        div.quoted { @for line in lines { p { (safe_line(&line.node)) ": " (safe_line(&line.text)) } } }
+        div.quoted { @for line in format_logs(lines) { p { (safe_line(&line)) } } }
     };
     page::collapsed_section("logs", "Last distinct log lines", quoted)
 }

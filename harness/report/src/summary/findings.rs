@@ -8,7 +8,7 @@ use swelkie_engine::{FaultRecord, ViolationKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, grouped, list, printable};
 use swelkie_store::report::Cause;
-use swelkie_store::report::{Report, ViolationReport};
+use swelkie_store::report::{LogLine, Report, ViolationReport};
 
 use super::Detail;
 use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
@@ -80,9 +80,32 @@ pub(super) fn write_last_logs(out: &mut SummaryWriter, report: &Report) {
     }
     out.blank_line();
     out.line(&out.paint("Last distinct log lines of the involved nodes", TITLE));
-    for line in &report.run.last_logs {
-        out.line(&format!("  {}: {}", safe(&line.node), safe(&line.text)));
+    for line in format_logs(&report.run.last_logs) {
+        out.line(&format!("  {line}"));
     }
+}
+
+/// Formats and escapes log lines. Those from the shutdown come last, below a heading, because a
+/// harmless panic at the end of stdin would otherwise look like the cause of the failure.
+pub(crate) fn format_logs(logs: &[LogLine]) -> Vec<String> {
+    let mut during_test = Vec::new();
+    let mut after_test = Vec::new();
+    for log in logs {
+        let line = format!("{}: {}", safe(&log.node), safe(&log.text));
+        if log.at_shutdown {
+            after_test.push(line);
+        } else {
+            during_test.push(line);
+        }
+    }
+
+    if !after_test.is_empty() {
+        after_test.insert(
+            0,
+            "Logged after the test, when stdin was closed:".to_owned(),
+        );
+    }
+    [during_test, after_test].concat()
 }
 
 /// Returns `true` if `cause` consists of conditions from `--assert` that do not hold.

@@ -23,7 +23,7 @@ use crate::shell;
 use crate::show::timeline;
 
 pub use findings::warnings;
-pub(crate) use findings::{format_fault_end, is_reported, write_anomaly};
+pub(crate) use findings::{format_fault_end, format_logs, is_reported, write_anomaly};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 
 /// The length of a summary, and of its lists of anomalies, violations and faults.

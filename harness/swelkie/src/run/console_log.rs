@@ -140,7 +140,8 @@ fn format_stderr(event: &ProcessEvent) -> Option<String> {
     let node = &event.node;
     match &event.activity {
         Activity::Log { text } | Activity::Assertion { text, .. } => {
-            Some(format!("{node}: {}", excerpt(text, MAX_STDERR_LENGTH)))
+            let text = excerpt(text, MAX_STDERR_LENGTH);
+            Some(format!("{node}: {}{text}", event.prefix()))
         }
         Activity::LogsOmitted => Some(format!(
             "from now on, the log of {node} is omitted because of its size"

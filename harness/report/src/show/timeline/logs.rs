@@ -19,11 +19,20 @@ const MAX_LINE_CHARS: usize = 200;
 /// The size of the end of the event log that is searched, in bytes.
 const MAX_SEARCHED: u64 = 32 << 20;
 
+/// The properties that similar lines have in common.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Shape {
+    /// The hash of the line without its numbers.
+    hash: u64,
+    at_shutdown: bool,
+}
+
 /// Returns the last lines that the nodes involved in an anomaly logged, up to the time of the
 /// anomaly's last piece of evidence.
 ///
 /// The node that the anomaly is about comes first, and the others share the remaining lines.
 /// Lines that differ only in numbers count once, so that routine lines do not displace a warning.
+/// A line from the shutdown does not replace a similar one from the test.
 ///
 /// # Errors
 /// Returns an error if the run's files cannot be read.
@@ -53,8 +62,8 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
     file.seek(SeekFrom::Start(start))?;
     let mut lines = Lines::new(BufReader::new(file));
 
-    let mut own: VecDeque<(u64, LogLine)> = VecDeque::new();
-    let mut others: VecDeque<(u64, LogLine)> = VecDeque::new();
+    let mut own: VecDeque<(Shape, LogLine)> = VecDeque::new();
+    let mut others: VecDeque<(Shape, LogLine)> = VecDeque::new();
     while let Some(line) = lines.read()? {
         if let Some(record) = EventRecord::parse(line.text)
             && record.time <= focus.end
@@ -65,7 +74,10 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
         {
             let is_own = anomaly.node_name.as_ref() == Some(&process.node);
             let last = if is_own { &mut own } else { &mut others };
-            let shape = Content::parse(text).shape;
+            let shape = Shape {
+                hash: Content::parse(text).shape,
+                at_shutdown: process.at_shutdown,
+            };
             last.retain(|(other, _)| *other != shape);
             if last.len() == MAX_LINES {
                 last.pop_front();
@@ -79,6 +91,7 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
                 LogLine {
                     node: process.node,
                     text,
+                    at_shutdown: process.at_shutdown,
                 },
             ));
         }

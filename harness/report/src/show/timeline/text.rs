@@ -49,7 +49,11 @@ impl Line {
         match &event.kind {
             EventKind::Operation(operation) => Line::for_operation(operation, detail),
             EventKind::Fault(fault) => Line::for_fault(fault),
-            EventKind::Process(process) => Line::for_process(process, detail),
+            EventKind::Process(process) => {
+                let mut line = Line::for_process(process, detail);
+                line.text.insert_str(0, process.prefix());
+                line
+            }
             EventKind::Send(message) => {
                 let text = format!("to {}  {body}", short(&message.dest));
                 Line::new(&message.src, "send", FAINT, text)
