@@ -89,8 +89,9 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
     if !has_failed || !has_exited_early || !spec.sim() || spec.builtin.is_some() {
         return None;
     }
-    let text = "a simulated node does not inherit the environment, apart from variables like PATH and \
-                HOME; if it needs another one, pass --env NAME";
+    // Lead with the condition, because the node may have crashed for any other reason.
+    let text = "if your node starts without --sim, it may need an environment variable that a \
+                simulation does not pass on; pass it with --env NAME";
     Some(Warning::new(WarningKind::Option, text).about(Key::Sim.name()))
 }
 
