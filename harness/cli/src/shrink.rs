@@ -153,11 +153,29 @@ fn print_commands(shrunk: &Shrunk, harness: &Harness) -> Result<()> {
     print_regression_command(shrunk, harness)
 }
 
+/// Prints the command for the regression test. If the small run was live, also warns that its own
+/// command, which comes before this one, is less reliable.
 fn print_regression_command(shrunk: &Shrunk, harness: &Harness) -> Result<()> {
-    match &shrunk.regression_test {
-        Some(file) => print_command("regression", &regression_command(harness, file)),
-        None => Ok(()),
+    if let Some(file) = &shrunk.regression_test {
+        print_command("regression", &regression_command(harness, file))?;
     }
+    if shrunk.spec.sim() {
+        return Ok(());
+    }
+
+    let mut out = terminal::summary_writer(terminal::color_on_stdout());
+    out.fact(
+        "note",
+        "The small run was live, so its `reproduce` command may pass by chance.",
+    );
+    if shrunk.regression_test.is_some() {
+        out.fact(
+            "",
+            "The regression test repeats the original run, at its full size.",
+        );
+    }
+    print(&out.into_text())?;
+    Ok(())
 }
 
 fn print_command(label: &str, command: &str) -> Result<()> {

@@ -23,6 +23,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     assert_eq!(run.status.code(), Some(1), "{stdout}");
     assert!(stdout.contains("\nlost/not-retried: "), "{stdout}");
     let (_, minimized) = stdout.split_once(" → loss 100% n").expect(&stdout);
+    assert!(!stdout.contains("may pass by chance"), "{stdout}");
 
     // The printed command reproduces the minimized run without further arguments.
     let reproduce = minimized
@@ -59,6 +60,7 @@ fn live_failure_is_shown_although_a_repetition_would_pass() {
     let stdout = text(&shrink.stdout);
     assert_eq!(shrink.status.code(), Some(1), "{}", text(&shrink.stderr));
     assert!(stdout.contains("\nINVALID: "), "{stdout}");
+    assert!(stdout.contains("may pass by chance"), "{stdout}");
 
     let stored = Report::from_json(project.read("store/latest/results.json").as_bytes()).unwrap();
     assert_eq!(stored.exit_status.code(), 1);
