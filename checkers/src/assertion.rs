@@ -15,7 +15,7 @@ use std::time::Duration;
 use swelkie_protocol::text::{alternatives, grouped, short, three_digits};
 use swelkie_protocol::units::{UnitError, parse_duration, parse_percent, percent, short_duration};
 
-use crate::catalog::{MEDIAN, MetricCatalog, MetricKind, nearest};
+use crate::catalog::{MEDIAN, MetricCatalog, MetricKind};
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
 use crate::set_full::Resolution;
@@ -394,7 +394,7 @@ impl Assertion {
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
     pub fn evaluate(&self, metrics: &Metrics) -> Result<(), (Validity, Anomaly)> {
         let Some(metric) = metrics.get(&self.name) else {
-            return Err(self.undecided(self.describe_unmeasured(metrics)));
+            return Err(self.undecided(self.describe_unmeasured()));
         };
         if let Err(mismatch) = self.check_unit(metric.into()) {
             return Err(self.undecided(mismatch));
@@ -424,16 +424,11 @@ impl Assertion {
         )
     }
 
-    fn describe_unmeasured(&self, metrics: &Metrics) -> String {
+    fn describe_unmeasured(&self) -> String {
         if self.name == transactions::REPLICATED {
             return "replication was not observed, not even during the recovery".to_owned();
         }
-
-        let problem = format!("this run has no value for {}", short(&self.name));
-        match nearest(&self.name, metrics.0.keys().map(String::as_str)) {
-            Some(suggestion) => format!("{problem} (did you mean `{}`?)", short(suggestion)),
-            None => problem,
-        }
+        format!("this run has no value for {}", short(&self.name))
     }
 }
 
@@ -629,6 +624,16 @@ mod tests {
             "{}",
             anomaly.text
         );
+    }
+
+    #[test]
+    fn unmeasured_metric_is_not_taken_for_a_typo() {
+        let mut metrics = Metrics::default();
+        metrics.count("net.servers.msgs", 0);
+
+        let assertion: Assertion = "net.servers.msgs-per-op < 30".parse().unwrap();
+        let (_, anomaly) = assertion.evaluate(&metrics).unwrap_err();
+        assert!(!anomaly.text.contains("did you mean"), "{}", anomaly.text);
     }
 
     #[test]

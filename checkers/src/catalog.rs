@@ -126,10 +126,7 @@ fn last_segment(name: &str) -> &str {
 /// If `name` ends in a statistic such as `p50`, the candidate must end in the same one. Otherwise
 /// it must not end in a statistic. For example, `min` is spelled much like `median`, but would be a
 /// misleading suggestion.
-pub(crate) fn nearest<'a>(
-    name: &str,
-    candidates: impl Iterator<Item = &'a str>,
-) -> Option<&'a str> {
+fn nearest<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let suffix = last_segment(name).to_lowercase();
     let candidates: Vec<&str> = candidates
         .filter(|candidate| {
