@@ -108,7 +108,7 @@
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
 //! | `heavy_traffic` | finds out what the nodes are sending, and notices endless gossip |
-//! | `fragmented_stderr` | notices logging that slows down a simulation |
+//! | `heavy_logging` | notices logging that may slow down a simulation |
 //! | `circumstances` | records circumstances that may excuse an anomaly |
 //! | `quorum` | defines how many nodes a cluster needs in order to work |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
@@ -123,7 +123,7 @@ mod config;
 mod context;
 mod diagnostics;
 mod engine;
-mod fragmented_stderr;
+mod heavy_logging;
 mod heavy_traffic;
 mod io;
 pub mod journal;
@@ -148,7 +148,6 @@ pub use config::{
     Rate, Recovery,
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
-pub use fragmented_stderr::FragmentedStderr;
 pub use heavy_traffic::{BusyLink, HeavyTraffic};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};

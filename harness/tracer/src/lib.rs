@@ -132,13 +132,13 @@ pub enum Stream {
     Stderr,
 }
 
-/// The amount of output that a node wrote to one stream.
+/// A count of the system calls that the scheduler has handled, for all nodes together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct WriteCount {
-    /// The number of system calls.
-    pub writes: u64,
-    /// The number of lines that those calls completed.
-    pub lines: u64,
+pub struct CallCount {
+    /// The number of calls.
+    pub total: u64,
+    /// The number of those calls that were writes to stderr.
+    pub stderr_writes: u64,
 }
 
 /// Bytes that a node wrote to one stream at one time, without writing to the other in between.

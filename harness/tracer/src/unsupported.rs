@@ -101,9 +101,6 @@ impl Tracer {
     pub fn has_stalled_threads(&self) -> bool {
         match self.0 {}
     }
-    pub fn take_stderr_count(&mut self, _: usize) -> crate::WriteCount {
-        match self.0 {}
-    }
     pub fn busy_wait_time(&self, _: usize) -> u64 {
         match self.0 {}
     }
@@ -214,7 +211,7 @@ impl Tracer {
     pub fn set_clock(&mut self, _: usize, _: u64, _: u64, _: i128, _: i64) {
         match self.0 {}
     }
-    pub fn take_call_count(&mut self) -> u64 {
+    pub fn take_call_count(&mut self) -> crate::CallCount {
         match self.0 {}
     }
     pub fn nondeterminism(&self) -> &BTreeMap<Nondeterminism, u64> {

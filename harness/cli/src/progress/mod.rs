@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use swelkie::RunSpec;
 use swelkie_engine::storm::REMEDY;
-use swelkie_engine::{FragmentedStderr, HeavyTraffic, Progress, Stage};
+use swelkie_engine::{HeavyTraffic, Progress, Stage};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped};
-use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_protocol::units::{exact_duration, percent, short_duration};
 use swelkie_store::Watcher;
 
 use super::signals::Signals;
@@ -97,11 +97,11 @@ impl SlownessNotes {
             self.has_shown_traffic = true;
             print(&traffic_note(traffic, test));
         }
-        if let Some(stderr) = &progress.fragmented_stderr
+        if let Some(share) = progress.heavy_logging
             && !self.has_shown_stderr
         {
             self.has_shown_stderr = true;
-            print(&stderr_note(stderr, test));
+            print(&stderr_note(share, test));
         }
     }
 }
@@ -114,17 +114,16 @@ fn name_test(test: Option<&str>) -> String {
     }
 }
 
-/// Formats the note about a process of a slow simulation that logs each line in many pieces.
-fn stderr_note(stderr: &FragmentedStderr, test: Option<&str>) -> String {
+/// Formats the note about a slow simulation in which this `share` of the system calls were writes to
+/// stderr. The note does not blame the writes, because the nodes may also compute a lot.
+fn stderr_note(share: f64, test: Option<&str>) -> String {
     format!(
-        "note: {}{} has written to stderr {} times for {} so far\n      \
-         Each write slows down the simulation.\n\
-         help: format each line before you write it, or run the test without `--sim`\n      \
-         In Rust, that is `let line = format!(\"{{values:?}}\"); eprintln!(\"{{line}}\");`.",
+        "note: {}{} of the simulated system calls have been writes to stderr so far\n      \
+         Each system call takes time to simulate.\n\
+         help: log less, or format each line before you write it\n      \
+         In Rust, replace `dbg!(&x)` with `let line = format!(\"{{x:?}}\"); eprintln!(\"{{line}}\");`.",
         name_test(test),
-        stderr.name,
-        grouped(stderr.writes),
-        counted(stderr.lines, "line", "lines"),
+        percent(share),
     )
 }
 
@@ -235,7 +234,7 @@ mod tests {
             faults: vec!["partition n0 | n1 n2".to_owned(), "kill n3".to_owned()],
             busy_waiter: None,
             heavy_traffic: None,
-            fragmented_stderr: None,
+            heavy_logging: None,
         };
         assert_eq!(
             status_line(&progress, 5, Duration::from_secs(20)),
@@ -283,17 +282,12 @@ mod tests {
     }
 
     #[test]
-    fn stderr_note_has_both_counts() {
-        let stderr = FragmentedStderr {
-            name: "n1".into(),
-            writes: 1_234_567,
-            lines: 1800,
-        };
-        insta::assert_snapshot!(stderr_note(&stderr, Some("3b")), @r#"
-        note: in `3b`, n1 has written to stderr 1,234,567 times for 1,800 lines so far
-              Each write slows down the simulation.
-        help: format each line before you write it, or run the test without `--sim`
-              In Rust, that is `let line = format!("{values:?}"); eprintln!("{line}");`.
+    fn stderr_note_has_the_share() {
+        insta::assert_snapshot!(stderr_note(0.875, Some("3b")), @r#"
+        note: in `3b`, 88% of the simulated system calls have been writes to stderr so far
+              Each system call takes time to simulate.
+        help: log less, or format each line before you write it
+              In Rust, replace `dbg!(&x)` with `let line = format!("{x:?}"); eprintln!("{line}");`.
         "#);
     }
 

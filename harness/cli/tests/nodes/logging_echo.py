@@ -7,7 +7,8 @@ With an argument, it fails at its fifth `echo` request:
   disagree  reports a second value for the key that it reported at `init`
   mismatch  returns the wrong text
 
-With the argument `pieces`, it does not fail, but logs a line in many pieces for each request.
+With the argument `pieces`, it does not fail, but logs many short lines for each request, as Rust's
+`dbg!` does.
 """
 
 import json
@@ -58,7 +59,7 @@ def main():
         body = message["body"]
         if failure == "pieces":
             for _ in range(1000):
-                os.write(sys.stderr.fileno(), b".")
+                os.write(sys.stderr.fileno(), b".\n")
         log(f"handling {body['type']}")
 
         reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}

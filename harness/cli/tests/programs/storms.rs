@@ -287,6 +287,6 @@ fn slow_simulation_shows_its_writes_to_stderr_once() {
     child.wait().unwrap();
 
     let progress = project.read("stderr");
-    let notes = progress.matches("n0 has written to stderr").count();
+    let notes = progress.matches("have been writes to stderr").count();
     assert_eq!(notes, 1, "{progress}");
 }

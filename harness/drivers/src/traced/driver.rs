@@ -110,8 +110,9 @@ impl<'a> Driver<'a> {
 
             self.step()?;
             self.check_overload();
+            let calls = self.tracer.take_call_count();
             self.engine
-                .count_events(self.now, self.tracer.take_call_count());
+                .count_syscalls(self.now, calls.total, calls.stderr_writes);
         }
     }
 

@@ -8,7 +8,7 @@ use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 use swelkie_store::regular_file;
 use swelkie_store::store::check_free_space;
-use swelkie_tracer::{DiskEvent, OrderedDiskCall, OutputChunk, Stream, WriteCount};
+use swelkie_tracer::{DiskEvent, OrderedDiskCall, OutputChunk, Stream};
 
 use super::driver::Driver;
 use super::node::{IncompleteLine, TracedProcess};
@@ -23,7 +23,6 @@ impl Driver<'_> {
     pub(super) fn report_output(&mut self, process: &mut TracedProcess) -> bool {
         self.report_antithesis_records(process);
         self.write_syscall_log(process);
-        self.report_stderr_count(process);
 
         let calls = self.tracer.take_disk_calls(process.tracer_index);
         let mut chunks = self.tracer.take_output(process.tracer_index);
@@ -196,14 +195,6 @@ impl Driver<'_> {
         let file = &mut self.nodes[process.id.process].files.antithesis;
         for input in file.read(process.id) {
             self.report(input);
-        }
-    }
-
-    fn report_stderr_count(&mut self, process: &TracedProcess) {
-        let WriteCount { writes, lines } = self.tracer.take_stderr_count(process.tracer_index);
-        if writes > 0 {
-            self.engine
-                .count_stderr_writes(process.id.process, writes, lines);
         }
     }
 

@@ -83,7 +83,7 @@ impl Driver<'_> {
         let mut calls = 0;
         loop {
             let stop = self.tracer.run(index, now.0, now.0, &mut || true);
-            calls += self.tracer.take_call_count();
+            calls += self.tracer.take_call_count().total;
             for chunk in self.tracer.take_output(index) {
                 if chunk.stream == dump_stream {
                     dump.push(&chunk.bytes);

@@ -21,7 +21,7 @@ pub struct EventCount {
 impl Engine {
     /// Adds to the number of events, and ends the run if that exceeds its limit. The engine counts
     /// its own inputs.
-    pub fn count_events(&mut self, now: Time, count: u64) {
+    pub(super) fn count_events(&mut self, now: Time, count: u64) {
         if self.is_finished() {
             return;
         }

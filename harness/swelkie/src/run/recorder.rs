@@ -73,7 +73,7 @@ impl<'a> Recorder<'a> {
                 self.heavy_traffic = engine.heavy_traffic(now);
             }
             progress.heavy_traffic.clone_from(&self.heavy_traffic);
-            progress.fragmented_stderr = engine.fragmented_stderr();
+            progress.heavy_logging = engine.heavy_logging();
         }
         self.watcher.progress(&progress);
         self.last_update = Instant::now();

@@ -1,7 +1,7 @@
 //! Computes the virtual time that writing to stdout and stderr takes. A line costs the same however
 //! many writes produce it.
 
-use crate::{Stream, WriteCount};
+use crate::Stream;
 
 /// Number of writes after which an unterminated line counts as endless output.
 const MAX_WRITES_PER_LINE: u64 = 100_000;
@@ -37,59 +37,27 @@ impl Charge {
 /// The cost meter of one output stream, which tracks its unterminated line.
 #[derive(Default)]
 pub(crate) struct OutputMeter {
-    writes_in_line: u64,
+    writes: u64,
     uncharged_bytes: u64,
-    /// The output since the last call of [`OutputMeter::take_count`].
-    count: WriteCount,
 }
 
 impl OutputMeter {
     /// Records a write of `bytes` bytes that contains `newlines` line terminators.
-    pub(crate) fn record(&mut self, stream: Stream, bytes: u64, newlines: u64) -> Charge {
-        self.count.writes += 1;
-        self.count.lines += newlines;
-
+    pub(crate) fn record(&mut self, bytes: u64, newlines: u64) -> Charge {
         let bytes = self.uncharged_bytes + bytes;
         if newlines > 0 {
             // Do not carry the remaining bytes over to the next line. Otherwise a slightly longer
             // path in a log would shift all later times.
-            self.writes_in_line = 0;
-            self.uncharged_bytes = 0;
+            *self = OutputMeter::default();
         } else {
-            self.writes_in_line += 1;
+            self.writes += 1;
             self.uncharged_bytes = bytes % 1024;
         }
 
-        // Charge each write to stderr for at most one line, so that a stack trace is not expensive.
-        let lines = match stream {
-            Stream::Stdout => newlines,
-            Stream::Stderr => newlines.min(1),
-        };
-        let is_endless = self.writes_in_line > MAX_WRITES_PER_LINE;
+        let is_endless = self.writes > MAX_WRITES_PER_LINE;
         Charge {
-            lines: lines + u64::from(is_endless),
+            lines: newlines + u64::from(is_endless),
             kibibytes: bytes / 1024,
         }
-    }
-
-    /// Returns the number of writes and lines since the previous call.
-    pub(crate) fn take_count(&mut self) -> WriteCount {
-        std::mem::take(&mut self.count)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn counts_every_line_of_stderr_but_charges_one_for_each_write() {
-        let mut meter = OutputMeter::default();
-        assert_eq!(meter.record(Stream::Stderr, 10, 0).lines, 0);
-        assert_eq!(meter.record(Stream::Stderr, 10, 3).lines, 1);
-
-        let WriteCount { writes, lines } = meter.take_count();
-        assert_eq!((writes, lines), (2, 3));
-        assert_eq!(meter.take_count(), WriteCount::default());
     }
 }
