@@ -23,6 +23,9 @@ pub(crate) use suite::SuiteProgress;
 const MAX_NAME_LENGTH: usize = 80;
 /// The length at which a quoted message is truncated, so that it fits on one line.
 const MAX_QUOTED_MESSAGE: usize = 88;
+/// The number of messages per operation above which the note about traffic gives advice. For correct
+/// built-in nodes in clusters of 25 and 50, we measured at most 412.
+const MAX_MESSAGES_PER_OPERATION: u64 = 1000;
 
 /// The progress display of a single run.
 pub(crate) struct RunProgress {
@@ -140,16 +143,27 @@ fn traffic_note(traffic: &HeavyTraffic, test: Option<&str>) -> String {
         traffic.dest,
         excerpt(traffic.body.as_bytes(), MAX_QUOTED_MESSAGE),
     );
+    if let Some(excess) = describe_excess(traffic) {
+        note += &format!("\nhelp: {excess}\n      If you did not intend that, {REMEDY}.");
+    }
+    note
+}
+
+/// Describes the part of the `traffic` that is far more than a correct node usually sends, if any.
+fn describe_excess(traffic: &HeavyTraffic) -> Option<String> {
     if let Some(link) = &traffic.busy_link {
-        note += &format!(
-            "\nhelp: {} has received {} messages from {} in the last simulated second\n      \
-             If you did not intend that, {REMEDY}.",
+        return Some(format!(
+            "{} has received {} messages from {} in the last simulated second",
             link.dest,
             grouped(link.deliveries),
             link.src,
-        );
+        ));
     }
-    note
+
+    // In a large cluster, the messages can be spread over so many links that none of them is busy.
+    let per_operation = traffic.messages.checked_div(traffic.operations)?;
+    (per_operation > MAX_MESSAGES_PER_OPERATION)
+        .then(|| format!("that is {} messages per operation", grouped(per_operation)))
 }
 
 /// Formats an opening line, such as
@@ -251,18 +265,18 @@ mod tests {
     }
 
     #[test]
-    fn traffic_note_gives_advice_only_if_a_link_is_busy() {
+    fn traffic_note_gives_advice_only_if_the_traffic_is_excessive() {
         let mut traffic = HeavyTraffic {
             time: swelkie_protocol::Time::ZERO,
             messages: 123_456,
-            operations: 90,
+            operations: 900,
             body: swelkie_protocol::Body::encode(&serde_json::json!({"type": "tell"})),
             src: "n1".into(),
             dest: "n2".into(),
             busy_link: None,
         };
         insta::assert_snapshot!(traffic_note(&traffic, None), @r#"
-        note: the nodes have sent 123,456 messages for 90 operations so far
+        note: the nodes have sent 123,456 messages for 900 operations so far
               A typical one has just gone from n1 to n2:
               {"type":"tell"}
         "#);
@@ -273,12 +287,25 @@ mod tests {
             deliveries: 2500,
         });
         insta::assert_snapshot!(traffic_note(&traffic, Some("3b")), @r#"
-        note: in `3b`, the nodes have sent 123,456 messages for 90 operations so far
+        note: in `3b`, the nodes have sent 123,456 messages for 900 operations so far
               A typical one has just gone from n1 to n2:
               {"type":"tell"}
         help: n1 has received 2,500 messages from n0 in the last simulated second
               If you did not intend that, pass on only what is new, and wait before resending.
         "#);
+
+        traffic.busy_link = None;
+        traffic.operations = 90;
+        insta::assert_snapshot!(traffic_note(&traffic, None), @r#"
+        note: the nodes have sent 123,456 messages for 90 operations so far
+              A typical one has just gone from n1 to n2:
+              {"type":"tell"}
+        help: that is 1,371 messages per operation
+              If you did not intend that, pass on only what is new, and wait before resending.
+        "#);
+
+        traffic.operations = 0;
+        assert!(!traffic_note(&traffic, None).contains("help:"));
     }
 
     #[test]
