@@ -5,7 +5,7 @@ use std::time::Duration;
 use swelkie::FaultKind;
 use swelkie::TraceFormat;
 use swelkie_checkers::Validity;
-use swelkie_drivers::trace::SETUP;
+use swelkie_drivers::trace::LAYER;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
@@ -208,16 +208,17 @@ fn nanos_in_spans(recording: &str) -> u64 {
 
 #[test]
 fn guide_and_example_have_the_recommended_setup() {
-    let setup = SETUP.replace(char::is_whitespace, "");
+    let layer = LAYER.replace(char::is_whitespace, "");
     for file in [
         "../guide/gossip-in-rust.md",
+        "../guide/profiling.md",
         "../../nodes/examples/file_lock.rs",
     ] {
         let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
         let source = std::fs::read_to_string(path).unwrap();
         // rustfmt adds a trailing comma.
         let code = source.replace(char::is_whitespace, "").replace(",)", ")");
-        assert!(code.contains(&setup), "{file}");
+        assert!(code.contains(&layer), "{file}");
     }
 }
 
@@ -229,7 +230,12 @@ fn program_without_spans_gets_advice() {
         .with(|options| options.trace = Some(TraceFormat::Flame));
     let report = run.report();
     assert!(report.run.trace.is_none());
-    assert!(warning_text(&report).contains(SETUP));
+    let warning = warning_text(&report);
+    assert!(warning.contains(LAYER), "{warning}");
+    assert!(
+        warning.contains(".finish().with(flame).init()"),
+        "{warning}"
+    );
 }
 
 #[test]

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Each incarnation of a node writes its own file while it runs: a built-in node with
-//! [`swelkie_nodes::stdio::trace`], and a user's program with [`SETUP`]. After the run, the files
+//! [`swelkie_nodes::stdio::trace`], and a user's program with [`LAYER`]. After the run, the files
 //! are merged into one file in the run directory.
 
 mod flame;
@@ -24,9 +24,9 @@ use swelkie_store::report::MergedTrace;
 
 use flame::Profile;
 
-/// The line with which a Rust program records its spans. The file is not buffered, so that the
-/// spans of a killed node survive.
-pub const SETUP: &str = r#"tracing_subscriber::registry().with(std::env::var_os("SWELKIE_TRACE").and_then(|path| std::fs::File::create(path).ok()).map(tracing_flame::FlameLayer::new)).init();"#;
+/// The `tracing` layer with which a Rust program records its spans. The file is not buffered, so
+/// that the spans of a killed node survive.
+pub const LAYER: &str = r#"std::env::var_os("SWELKIE_TRACE").and_then(|path| std::fs::File::create(path).ok()).map(tracing_flame::FlameLayer::new)"#;
 
 /// A profile that is being recorded for one run.
 #[derive(Clone, Debug)]
@@ -105,7 +105,12 @@ pub enum TraceError {
         "no node recorded any spans\n\
          help: in a Rust node that uses `tracing`, add the crates tracing-flame and \
          tracing-subscriber, import `tracing_subscriber::prelude::*`, and start `main` with:\n  \
-         {SETUP}\n\
+         let flame = {LAYER};\n\
+         If the node logs with `tracing_subscriber::fmt()`, replace the `.init()` of that call \
+         with:\n  \
+         .finish().with(flame).init()\n\
+         Otherwise, add `.with(flame)` to its call of `registry()`. If it has none, add:\n  \
+         tracing_subscriber::registry().with(flame).init();\n\
          help: in other languages, omit --trace and use a profiler, which writes to each node's \
          data directory:\n  \
          native:   --wrap 'perf record -g -o perf.data'\n  \
