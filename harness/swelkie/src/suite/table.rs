@@ -63,7 +63,7 @@ impl Table {
         out.blank_line();
         out.table(self.text_columns, &self.rows);
         for note in &self.notes {
-            out.line(&out.paint(&format!("({note})"), FAINT));
+            out.wrapped(&out.paint(&format!("({note})"), FAINT), 1);
         }
     }
 }
@@ -324,4 +324,22 @@ pub fn format_run_line(label: &str, test: &TestCase, run: &RunResult) -> String 
         run.name(),
         safe(&description)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn notes_are_wrapped_between_words() {
+        let mut table = Table::new(&["test"], &[], &[vec!["echo".to_owned()]]);
+        table.note("lost values are left out");
+
+        let mut out = SummaryWriter::new(false).with_width(20);
+        table.write(&mut out);
+        assert_eq!(
+            out.into_text(),
+            "test\necho\n(lost values are\n left out)\n"
+        );
+    }
 }
