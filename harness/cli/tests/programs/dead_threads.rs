@@ -7,6 +7,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::{Seed, Time};
 
 use super::unmodeled::{assert_invalid, assert_valid};
+use crate::common::project::Project;
 use crate::common::{Run, nodes_directory, swelkie, text};
 
 fn strict(mode: &str) -> Run {
@@ -78,6 +79,22 @@ fn dead_threads_quote_their_message_and_are_still_grouped() {
         let time = Time(violation.first_ns).to_string();
         assert!(violation.context.as_ref().unwrap().contains(&time));
         assert!(!violation.description.contains(&time));
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn init_timeout_says_if_the_panic_came_after_it() {
+    let project = Project::new();
+    let panic = r#"printf "thread 'main' panicked at src/main.rs:1:1:\noops\n" >&2"#;
+    let read_all = "while read -r line; do :; done";
+
+    for (steps, is_after) in [([read_all, panic], true), ([panic, read_all], false)] {
+        project.write_script("node", &steps.join("\n"));
+        let run = project.run("test -w echo --bin ./node --sim --node-count 1 --no-store");
+        assert!(run.stdout.starts_with("INVALID: init-timeout"), "{run}");
+        assert!(run.stdout.contains("oops"), "{run}");
+        assert_eq!(run.stdout.contains("closed its stdin"), is_after, "{run}");
     }
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
+use super::state::Stdin;
 use super::{DeliveredMessage, Fleet};
 use crate::context::Context;
 use crate::violations::{LoggedPanic, ViolationKind};
@@ -20,6 +21,8 @@ pub struct ThreadDeath {
     pub report: LoggedPanic,
     /// The last message that had been delivered to the incarnation by then, if it had got any.
     pub last_message: Option<DeliveredMessage>,
+    /// `true` if the engine had already closed the incarnation's stdin, because `init` had timed out.
+    pub is_after_eof: bool,
 }
 
 /// The first death of a thread of one node that may count as a violation.
@@ -50,6 +53,7 @@ impl Fleet {
             time: now,
             report: report.clone(),
             last_message: process.last_message.clone(),
+            is_after_eof: process.stdin != Stdin::Open,
         });
         death.report.clone_from(report);
         let death = death.clone();

@@ -489,9 +489,17 @@ impl Fleet {
         {
             format!("{malformed_reply}. It {problem}")
         } else {
+            // Say if the node's first panic came after its stdin was closed. The summary quotes that
+            // panic, which would otherwise look like the reason for the timeout.
+            let aftermath = match &state.thread_death {
+                Some(death) if death.is_after_eof => {
+                    ". After the timeout, Swelkie closed its stdin, and the node then logged an error"
+                }
+                _ => "",
+            };
             format!(
                 "{name} {problem}{}; expected {} and a newline on stdout, flushed (use \
-                 `--init-timeout` to wait longer)",
+                 `--init-timeout` to wait longer){aftermath}",
                 self.partial_line_note(process),
                 expected_reply(request, state.requests)
             )
