@@ -44,8 +44,12 @@ fn spawn(program: &Path) -> Tracee {
     let (stdout, stdout_writer) = std::io::pipe().unwrap();
     let (stderr, stderr_writer) = std::io::pipe().unwrap();
     let (mut pid_reader, mut pid_writer) = std::io::pipe().unwrap();
-    let command = Command::new(program);
     let stdio = [stdin.into(), stdout_writer.into(), stderr_writer.into()];
+
+    // Pass `PATH` on, because a traced program inherits no variables, and some run `sleep`.
+    let mut command = Command::new(program);
+    command.env("PATH", std::env::var_os("PATH").expect("PATH is set"));
+
     // `spawn` blocks until `execve`, so it needs its own thread.
     std::thread::spawn(move || {
         swelkie_tracer::spawn(&command, command.get_program(), &stdio, &mut |_pidfd| {

@@ -3,8 +3,8 @@
 #
 #   suspend  stops the harness, replies to init, and resumes the harness after 1.7 s
 #   stop     forks a child that keeps stopping the node's parent and grandparent for a minute
-#   kill     kills its parent on the third request, leaving behind a child that has an empty
-#            environment; with kill-setsid, the child also has its own session
+#   kill     kills its parent on the third request, leaving behind a child that has only PATH in
+#            its environment; with kill-setsid, the child also has its own session
 use strict;
 use warnings;
 use JSON::PP;
@@ -40,7 +40,7 @@ while (my $line = <STDIN>) {
     spawn_stopper() if $mode eq 'stop' && $body->{type} eq 'init';
     if ($mode =~ /^kill/ && $requests == 3) {
         my $setsid = $mode eq 'kill-setsid' ? 'setsid' : '';
-        system "env -i $setsid sleep 1000 & echo \$! >&2";
+        system qq(env -i PATH="\$PATH" $setsid sleep 1000 & echo \$! >&2);
         kill 'KILL', $supervisor;
     }
     my $reply = {%$body, type => "$body->{type}_ok", in_reply_to => $body->{msg_id}};

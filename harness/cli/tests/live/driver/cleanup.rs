@@ -17,10 +17,11 @@ use super::script::*;
 use crate::common::{eventually, plain_command, set_signal_action, with_sessions_if_hardened};
 
 /// A node that ignores EOF and SIGTERM. It starts three children: one in its process group, one in
-/// a new session, and one that is double-forked with an empty environment. It then prints the four
-/// PIDs.
+/// a new session, and one that is double-forked with only `PATH` in its environment. It then prints
+/// the four PIDs.
 const STUBBORN: &str = "trap '' TERM INT HUP; sleep 1000 & a=$!; setsid sleep 1000 & b=$!
-    (env -i setsid sleep 1000 & echo $! > c); echo $$ $a $b $(cat c); while :; do sleep 1; done";
+    (env -i PATH=\"$PATH\" setsid sleep 1000 & echo $! > c)
+    echo $$ $a $b $(cat c); while :; do sleep 1; done";
 
 /// Not a test itself, but the harness process that the tests below spawn and terminate.
 #[test]
