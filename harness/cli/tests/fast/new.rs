@@ -77,9 +77,13 @@ fn runs_and_binaries_are_ignored_unless_the_project_has_its_own_list() {
 fn failure_mentions_a_source_that_is_newer_than_the_binary() {
     let project = Project::new();
     project.run("new . --language go");
+
+    // Swelkie itself serves as a compiled node that fails. A copy of `false` would not do, because
+    // it may be a multi-call binary, which acts on the name that it is called by.
+    //
     // Another process copies the file. One that this process had open could be busy.
     let mut copy = Command::new("cp");
-    copy.arg("/usr/bin/false").arg(project.path("node"));
+    copy.arg(binary()).arg(project.path("node"));
     assert!(copy.status().unwrap().success());
     let binary = fs::File::open(project.path("node")).unwrap();
     binary.set_modified(SystemTime::UNIX_EPOCH).unwrap();
