@@ -742,7 +742,7 @@ fn overridden_value_causes_a_warning() {
 
 #[test]
 fn variable_with_two_values_is_rejected() {
-    let error = error_for("-w echo --bin /usr/bin/true --env A=1 --env B=2 --env A=3");
+    let error = error_for("-w echo --bin true --env A=1 --env B=2 --env A=3");
     assert!(error.contains("only one value"), "{error}");
 }
 
@@ -814,12 +814,7 @@ fn option_without_effect_causes_a_warning() {
             "-w echo",
         ),
         ("nemesis-interval", "1", "-w echo", "-w echo --nemesis kill"),
-        (
-            "checker-timeout",
-            "1",
-            "-w echo",
-            "-w echo --checker /usr/bin/true",
-        ),
+        ("checker-timeout", "1", "-w echo", "-w echo --checker true"),
         ("store", "runs", "-w echo --no-store", "-w echo"),
         (
             "wipe",

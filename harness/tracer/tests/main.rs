@@ -38,7 +38,7 @@ fn compile(name: &str, out_dir: &Path) -> PathBuf {
     program
 }
 
-/// Spawns a program that waits for the tracer.
+/// Spawns a program that waits for the tracer. A name without a slash is looked up in `PATH`.
 fn spawn(program: &Path) -> Tracee {
     let (stdin, stdin_writer) = std::io::pipe().unwrap();
     let (stdout, stdout_writer) = std::io::pipe().unwrap();
@@ -329,7 +329,7 @@ fn child_of_another_thread_keeps_no_file_open() {
 #[test]
 fn signal_before_the_first_instruction_is_delivered() {
     let mut tracer = Tracer::new().unwrap();
-    let node = tracer.attach(spawn(Path::new("/bin/cat"))).unwrap();
+    let node = tracer.attach(spawn(Path::new("cat"))).unwrap();
     tracer.terminate(node);
 
     assert_eq!(tracer.run(node, 0, 0, &mut || true).halt, Halt::Idle);
@@ -360,7 +360,7 @@ fn idle_node_that_the_host_kills_is_noticed_at_a_tick() {
     const MAX_POLLS: u32 = 10_000;
 
     let mut tracer = Tracer::new().unwrap();
-    let node = tracer.attach(spawn(Path::new("/bin/cat"))).unwrap();
+    let node = tracer.attach(spawn(Path::new("cat"))).unwrap();
     assert_eq!(tracer.run(node, 0, 0, &mut || true).halt, Halt::Idle);
 
     let pid = Pid::from_raw(tracer.processes(node)[0]).unwrap();

@@ -749,7 +749,7 @@ fn failure_to_start_is_explained_once() {
         [defaults]
         workload = "echo"
         node-count = 1
-        bin = "/usr/bin/false"
+        bin = "false"
 
         [[test]]
         name = "first"
@@ -759,7 +759,7 @@ fn failure_to_start_is_explained_once() {
 
         [[test]]
         name = "other program"
-        bin = "/usr/bin/true"
+        bin = "true"
         "#,
     );
     let (status, stdout, stderr) = swelkie(directory.path(), &["suite", "ci.toml", "--seed", "1"]);

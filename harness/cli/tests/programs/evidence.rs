@@ -112,7 +112,7 @@ fn hung_executable_gets_a_command_for_gdb() {
         s/"type":"\w+/$&_ok/; s/msg_id/in_reply_to/; print } 1 while <>"#;
     let text = output(
         "test -w echo --node-count 1 --rate 20",
-        &["--bin", "/usr/bin/perl", "--", "-e", script],
+        &["--bin", "perl", "--", "-e", script],
     );
     assert!(text.contains("--node n0 --gdb --at"), "{text}");
 
@@ -120,7 +120,7 @@ fn hung_executable_gets_a_command_for_gdb() {
     let script = script.replace("1 while <>", r#"print "oops\n" while <>"#);
     let text = output(
         "test -w echo --node-count 1 --rate 20",
-        &["--bin", "/usr/bin/perl", "--", "-e", &script],
+        &["--bin", "perl", "--", "-e", &script],
     );
     assert!(text.contains("unresponsive: n0 wrote"), "{text}");
     assert!(!text.contains("--gdb"), "{text}");

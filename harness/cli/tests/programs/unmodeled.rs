@@ -158,7 +158,8 @@ fn exit_without_io_uring_is_unknown() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn reporting_a_refused_call_is_no_fallback() {
     let wrapped = echo(&["require", "449"]).with(|options| {
-        let wrapper = ["/bin/sh", "-c", r#""$@"; /bin/true; exit 1"#, "sh"];
+        // `env` makes the shell start a process, instead of using its built-in `true`.
+        let wrapper = ["/bin/sh", "-c", r#""$@"; env true; exit 1"#, "sh"];
         options.wrap = Some(wrapper.map(Into::into).into());
     });
     for run in [

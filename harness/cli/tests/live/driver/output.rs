@@ -12,7 +12,7 @@ use crate::common::PATIENCE;
 #[test]
 fn messages_round_trip_as_lines() {
     let cat = NodeCommand {
-        program: "/bin/cat".into(),
+        program: find_program("cat"),
         ..NodeCommand::default()
     };
     let core = scripted(|engine, _, input| match input {

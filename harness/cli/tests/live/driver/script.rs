@@ -189,10 +189,15 @@ pub(super) fn sh(script: &str) -> NodeCommand {
     }
 }
 
-pub(super) fn python(script: &str) -> NodeCommand {
+/// Returns the absolute path of the program `name` in `PATH`, without following symbolic links.
+pub(super) fn find_program(name: &str) -> PathBuf {
     let path = std::env::var_os("PATH");
     let cwd = std::env::current_dir().unwrap();
-    let program = resolve_program("python3".as_ref(), &cwd, path.as_deref()).unwrap();
+    resolve_program(name.as_ref(), &cwd, path.as_deref()).unwrap()
+}
+
+pub(super) fn python(script: &str) -> NodeCommand {
+    let program = find_program("python3");
     let args: Vec<OsString> = vec!["-c".into(), script.into()];
     NodeCommand {
         program,
