@@ -261,7 +261,11 @@ fn tested_nothing(problem: &str, failed: usize, source: Source) -> Anomaly {
         (0, Source::Generator) => "increase the time limit or the rate".to_owned(),
         (0, Source::ShortenedGenerator) => "increase `operations-until` or the rate".to_owned(),
         (0, Source::Schedule) => "list more operations in the schedule".to_owned(),
-        _ => counted(failed as u64, "operation failed", "operations failed"),
+        // Avoid the word "failed", because the count includes the indeterminate operations.
+        _ => {
+            let operations = counted(failed as u64, "operation", "operations");
+            format!("{operations} did not succeed")
+        }
     };
     let text = format!("{problem}, so the run tested nothing; {advice}");
     Anomaly::new(AnomalyKind::NoOperations, text)
@@ -393,7 +397,7 @@ fn is_unimplemented(operation: &Operation) -> bool {
 mod tests {
     use super::*;
     use crate::Value;
-    use crate::testing::{HistoryBuilder, assert_verdict, fail, ok, pending};
+    use crate::testing::{HistoryBuilder, assert_verdict, fail, info, ok, pending};
 
     /// Checks a sequence of operations, each a name and `ok`, `pending` or an error kind.
     fn verdict(operations: &[(&'static str, &str)]) -> Verdict {
@@ -446,6 +450,24 @@ mod tests {
             verdict(&[put, ("put", "abort"), get, cas]),
             Verdict::valid()
         );
+    }
+
+    #[test]
+    fn indeterminate_operations_are_not_said_to_have_failed() {
+        let mut builder = HistoryBuilder::new(1);
+        builder.operation(0, "put", Value::Nothing, info(0, 1), Value::Nothing);
+        builder.operation(0, "put", Value::Nothing, fail(2, 3), Value::Nothing);
+        builder.operation(0, "put", Value::Nothing, ok(4, 5), Value::Nothing);
+        let verdict = check(
+            &builder.build(),
+            &[],
+            Source::Generator,
+            |_| Role::Write,
+            Requests::single,
+        );
+
+        let text = &verdict.anomalies[0].text;
+        assert!(text.ends_with("; 2 operations did not succeed"), "{text}");
     }
 
     #[test]
