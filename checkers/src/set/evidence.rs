@@ -189,7 +189,18 @@ impl EvidenceWriter<'_> {
         }
 
         self.add(&mut verdict, FailedButVisible, found.failed, Self::failed);
-        self.add(&mut verdict, Duplicate, found.duplicate, Self::duplicate);
+
+        // Look at all duplicates. The first one does not tell, because 0 is also the first value
+        // that a client sends.
+        let mut repeated = found.duplicate.examples.iter();
+        let repeats_only_zero = repeated.all(|each| self.history.values.text(each.value) == "0");
+        self.add(
+            &mut verdict,
+            Duplicate,
+            found.duplicate,
+            |writer, sighting| writer.duplicate(sighting, repeats_only_zero),
+        );
+
         if self.ledger.audiences.any_restricted() {
             self.add(&mut verdict, Leaked, found.leaked, Self::leaked);
         }
@@ -206,7 +217,7 @@ impl EvidenceWriter<'_> {
         verdict: &mut Verdict,
         kind: AnomalyKind,
         findings: Findings<T>,
-        describe: fn(&Self, T) -> Anomaly,
+        describe: impl Fn(&Self, T) -> Anomaly,
     ) {
         let metric = self.rules.anomaly_metric(&kind);
         verdict.add_violations(self.history, kind, findings, &metric, |finding| {
@@ -470,8 +481,10 @@ impl EvidenceWriter<'_> {
             .with_operations([sighting.read.get()])
     }
 
-    fn duplicate(&self, sighting: Sighting) -> Anomaly {
-        let text = format!(
+    /// Describes a repeated value. `repeats_only_zero` is `true` if no read of the history repeats
+    /// any value other than 0.
+    fn duplicate(&self, sighting: Sighting, repeats_only_zero: bool) -> Anomaly {
+        let mut text = format!(
             "{} is listed more than once in the read of {}.\n\
              A value is stored twice if it arrives twice and the node does not check for it, or if \
              two handlers both check before either stores it. Keeping the values in a set prevents \
@@ -479,6 +492,13 @@ impl EvidenceWriter<'_> {
             self.describe_value(sighting.value),
             self.describe_operation(sighting.read),
         );
+        if repeats_only_zero {
+            text += ".\nOnly 0 is repeated in this run, so another possibility is that your node \
+                     pads its reads with zeros. In Go, that happens if you `append` to \
+                     `make([]int, n)`, which already holds n zeros. Write \
+                     `make([]int, 0, n)` instead";
+        }
+
         self.anomaly_at(sighting, AnomalyKind::Duplicate, text)
             .with_operations([sighting.read.get()])
     }

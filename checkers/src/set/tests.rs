@@ -279,6 +279,29 @@ fn repeated_value_is_duplicate_unless_allowed() {
 }
 
 #[test]
+fn padding_is_suggested_if_no_node_repeats_another_value_than_zero() {
+    let cases: [(&[ValueId], &[ValueId], bool); 4] = [
+        (&[0, 0, 0, 1], &[0, 0, 0, 1], true),
+        (&[0, 0, 1, 1], &[0, 1], false),
+        (&[0, 0, 1], &[0, 1, 1], false),
+        (&[0, 1, 1], &[0, 1], false),
+    ];
+    for (on_n0, on_n1, is_suggested) in cases {
+        let mut builder = base_history(2);
+        builder.add(0, 1, ok(20, 21));
+        add_final_reads(&mut builder, &[on_n0, on_n1]);
+
+        let first = &verdict(&builder).anomalies[0];
+        assert_eq!(first.kind, "duplicate");
+        assert_eq!(
+            first.text.contains("make([]int, 0, n)"),
+            is_suggested,
+            "{on_n0:?}, {on_n1:?}"
+        );
+    }
+}
+
+#[test]
 fn missing_final_read_is_unknown() {
     let mut builder = base_history(2);
     builder.read(0, Final, ok(1000, 1001), &[0]);
