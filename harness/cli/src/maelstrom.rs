@@ -2,10 +2,10 @@
 //! in Swelkie. Those flags are accepted, but hidden from the help.
 
 use std::ffi::OsStr;
-use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
+use swelkie::internal::is_maelstrom_alias;
 use swelkie_spec::Key;
 
 /// A flag of Maelstrom that has no effect.
@@ -54,19 +54,24 @@ const IGNORED_FLAGS: &[IgnoredFlag] = &[
 
 const LOCAL: &str = "nodes run as local processes";
 
-/// Returns `true` if the binary was invoked as `maelstrom`, for example through a symlink.
-pub(super) fn is_alias(program: &OsStr) -> bool {
-    Path::new(program).ends_with("maelstrom")
-}
+/// The names that Maelstrom gives its nodes if it gets neither a count nor names. With
+/// `--node-count`, its names start at `n0`, as Swelkie's do.
+pub(super) const DEFAULT_NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
 /// Adapts the `definition` of the command line to the name of the `program`. `maelstrom test` takes
-/// the nodes' arguments without `--`, as Maelstrom does.
+/// the nodes' arguments without `--`, as Maelstrom does, and has its [`DEFAULT_NODES`].
 pub(super) fn adapt(definition: Command, program: &OsStr) -> Command {
-    if !is_alias(program) {
+    if !is_maelstrom_alias(program) {
         return definition;
     }
     definition.mut_subcommand("test", |test| {
         test.mut_arg(Key::Args.name(), |arguments| arguments.last(false))
+            .mut_arg(Key::NodeCount.name(), |count| {
+                count.help("Run N nodes, named n0, n1, … [default: n1 to n5, as in Maelstrom]")
+            })
+            .mut_arg(Key::Nodes.name(), |names| {
+                names.help("Run nodes with these names instead of n1 to n5")
+            })
     })
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use swelkie::internal::{Plan, postpone_html};
+use swelkie::internal::{Plan, is_maelstrom_alias, postpone_html};
 use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
@@ -46,9 +46,14 @@ fn run_and_report(
         terminal::warn(warning);
     }
     let harness = Harness {
-        maelstrom_files: maelstrom::is_alias(&harness.program),
+        maelstrom_files: is_maelstrom_alias(&harness.program),
         ..harness.clone()
     };
+
+    // Use Maelstrom's default names, because some nodes rely on them.
+    if harness.maelstrom_files && !spec.specifies_nodes() {
+        spec.set_nodes(maelstrom::DEFAULT_NODES.map(String::from).into());
+    }
 
     // Scripts compare `msgs-per-op` with a limit, so count messages for as long as Maelstrom does.
     // In the other workloads, Maelstrom has no final reads, or repeats them.

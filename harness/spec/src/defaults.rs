@@ -139,6 +139,12 @@ impl RunSpec {
             .collect()
     }
 
+    /// Returns `true` if an option gives the number of nodes or their names.
+    #[must_use]
+    pub fn specifies_nodes(&self) -> bool {
+        self.node_count.is_some() || self.nodes.is_some() || self.nodes_file.is_some()
+    }
+
     /// Returns the names of the nodes, which are `n0` to `n4` by default.
     #[must_use]
     pub fn nodes(&self) -> Vec<String> {

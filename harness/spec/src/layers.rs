@@ -27,7 +27,7 @@ impl RunSpec {
         } else if self.server.is_some() {
             defaults.builtin = None;
         }
-        if self.nodes.is_some() || self.nodes_file.is_some() || self.node_count.is_some() {
+        if self.specifies_nodes() {
             defaults.nodes = None;
             defaults.nodes_file = None;
             defaults.node_count = None;

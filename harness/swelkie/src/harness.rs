@@ -1,7 +1,7 @@
 //! The settings that all runs share, and the formatting of the command that reproduces a run.
 
-use std::ffi::OsString;
-use std::path::PathBuf;
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
 
 use itertools::Itertools as _;
 use swelkie_engine::EngineOptions;
@@ -113,6 +113,11 @@ impl Harness {
             variables.extend(spec.env.into_iter().flatten());
             spec.env = Some(variables);
         }
+        // Give the number of nodes, because `maelstrom test` would otherwise choose other names than
+        // the command that has planned this run, such as `maelstrom suite`.
+        if is_maelstrom_alias(&self.program) && !spec.specifies_nodes() {
+            spec.set_nodes(spec.nodes());
+        }
         test_command(&self.program_name(), &spec)
     }
 
@@ -150,6 +155,13 @@ impl Harness {
         }
         self.format_command(&live)
     }
+}
+
+/// Returns `true` if `program` starts Swelkie under the name `maelstrom`, for example through a
+/// symbolic link.
+#[must_use]
+pub fn is_maelstrom_alias(program: &OsStr) -> bool {
+    Path::new(program).ends_with("maelstrom")
 }
 
 /// Returns the command that executes `spec` in a Linux container.

@@ -146,7 +146,7 @@ pub mod internal {
     pub use crate::build_watch::BuildWatch;
     pub use crate::dropped::dropped_variables;
     pub use crate::environment::Environment;
-    pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
+    pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER, is_maelstrom_alias};
     pub use crate::interrupt::Interrupt;
     pub use crate::plan::{Plan, ValueLabels, check_models, model_program, node_command};
     pub use crate::run::postpone_html;

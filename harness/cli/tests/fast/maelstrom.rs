@@ -7,6 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use insta::assert_snapshot;
+use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::common::{binary, nodes_directory, plain_command, split_words, swelkie, text};
@@ -23,9 +24,17 @@ fn maelstrom(flags: &str, status: i32) -> TempDir {
 
 /// Runs `maelstrom test` in a directory that [`maelstrom`] has returned. Returns its stdout.
 fn run_again(directory: &TempDir, flags: &str, status: i32) -> String {
+    run_alias(
+        directory,
+        &format!("test --no-report --seed 1 {flags}"),
+        status,
+    )
+}
+
+/// Runs any command of `maelstrom` in a directory that [`maelstrom`] has returned. Returns its stdout.
+fn run_alias(directory: &TempDir, arguments: &str, status: i32) -> String {
     let output = plain_command(&directory.path().join("maelstrom"))
-        .args(["test", "--no-report", "--seed", "1"])
-        .args(split_words(flags))
+        .args(split_words(arguments))
         .current_dir(directory)
         .output()
         .unwrap();
@@ -36,6 +45,33 @@ fn run_again(directory: &TempDir, flags: &str, status: i32) -> String {
 fn read(directory: &TempDir, name: &str) -> String {
     let path = directory.path().join("store/current").join(name);
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+/// Returns the `results.json` of the latest run.
+fn latest_results(directory: &TempDir) -> Value {
+    let path = directory.path().join("store/latest/results.json");
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// Returns the names of the nodes of the latest run, with commas between them.
+fn latest_nodes(directory: &TempDir) -> String {
+    let nodes = latest_results(directory)["spec"]["nodes"].take();
+    serde_json::from_value::<Vec<String>>(nodes)
+        .unwrap()
+        .join(",")
+}
+
+/// Runs the command that reproduces the latest run, which must be a command of `maelstrom`. Returns
+/// its arguments.
+fn reproduce_latest(directory: &TempDir) -> String {
+    let results = latest_results(directory);
+    let command = results["run"]["command"].as_str().unwrap();
+    let (program, flags) = command.split_once(" test -w ").unwrap();
+    assert!(program.contains("maelstrom"), "{command}");
+
+    let arguments = format!("test -w {flags}");
+    run_alias(directory, &arguments, 0);
+    arguments
 }
 
 fn existing(store: &Path) -> Vec<&'static str> {
@@ -57,6 +93,48 @@ fn results_have_maelstrom_layout() {
     assert!(results.lines().nth(29).unwrap().contains(":msgs-per-op"));
     assert!(results.ends_with("\n :valid? true}\n"));
     assert_snapshot!(results);
+}
+
+#[test]
+fn nodes_have_maelstroms_names_unless_a_count_or_names_are_given() {
+    let flags = "-w echo --builtin echo --sim --time-limit 1";
+    let directory = maelstrom(flags, 0);
+    fs::write(directory.path().join("names"), "a\nb\n").unwrap();
+
+    for (more, names) in [
+        ("", "n1,n2,n3,n4,n5"),
+        ("--test-count 2", "n1,n2,n3,n4,n5"),
+        ("--node-count 5", "n0,n1,n2,n3,n4"),
+        ("--nodes a,b", "a,b"),
+        ("-n a -n b", "a,b"),
+        ("--nodes-file names", "a,b"),
+    ] {
+        run_again(&directory, &format!("{flags} {more}"), 0);
+        assert_eq!(latest_nodes(&directory), names, "{more}");
+    }
+}
+
+#[test]
+fn reproduce_command_keeps_maelstroms_names_under_either_name() {
+    let directory = maelstrom("-w echo --builtin echo --sim --time-limit 1", 0);
+    let arguments = reproduce_latest(&directory);
+    assert_eq!(latest_nodes(&directory), "n1,n2,n3,n4,n5");
+
+    let output = swelkie(directory.path(), &split_words(&arguments));
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(latest_nodes(&directory), "n1,n2,n3,n4,n5");
+}
+
+#[test]
+fn suite_and_its_reproduce_command_keep_swelkies_names() {
+    let directory = maelstrom("-w echo --builtin echo --sim --time-limit 1", 0);
+    let suite = "[[test]]\nname = 'a'\nworkload = 'echo'\nbuiltin = 'echo'\nsim = true";
+    fs::write(directory.path().join("suite.toml"), suite).unwrap();
+
+    run_alias(&directory, "suite suite.toml --keep all --no-report", 0);
+    assert_eq!(latest_nodes(&directory), "n0,n1,n2,n3,n4");
+    reproduce_latest(&directory);
+    assert_eq!(latest_nodes(&directory), "n0,n1,n2,n3,n4");
 }
 
 #[test]
