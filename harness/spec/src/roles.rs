@@ -175,11 +175,21 @@ impl RunSpec {
         Some(spec)
     }
 
-    /// Renames the nodes to `n0`, `n1`, … in their order, in every option that names them. Returns
-    /// the new name for each old one.
-    pub fn renumber_nodes(&mut self) -> BTreeMap<String, String> {
+    /// Returns the number in the name of the first node, if the nodes have the usual names. Those
+    /// are `n0`, `n1`, … or, as by default in Maelstrom, `n1`, `n2`, ….
+    #[must_use]
+    pub fn first_node_number(&self) -> Option<usize> {
+        let names = self.nodes();
+        [0, 1]
+            .into_iter()
+            .find(|&first| names == numbered_names(first, names.len()))
+    }
+
+    /// Numbers the nodes in their order, starting at `first`, and renames them in every option that
+    /// names them. Returns the new name for each old one.
+    pub fn renumber_nodes(&mut self, first: usize) -> BTreeMap<String, String> {
         let old = self.nodes();
-        let new = node_names(old.len());
+        let new = numbered_names(first, old.len());
         self.set_nodes(new.clone());
         let renamed: BTreeMap<String, String> = old.into_iter().zip(new).collect();
 
@@ -195,4 +205,9 @@ impl RunSpec {
         }
         renamed
     }
+}
+
+/// Returns `count` consecutive names, such as `n1`, `n2` and `n3` if `first` is 1.
+fn numbered_names(first: usize, count: usize) -> Vec<String> {
+    node_names(first + count).split_off(first)
 }

@@ -158,9 +158,9 @@ impl Setup {
         restricted
     }
 
-    /// Renames the nodes to `n0`, `n1`, … in their order.
-    pub(super) fn renumber_nodes(&mut self) {
-        let renamed = self.spec.renumber_nodes();
+    /// Numbers the nodes in their order, starting at `first`.
+    pub(super) fn renumber_nodes(&mut self, first: usize) {
+        let renamed = self.spec.renumber_nodes(first);
         let ResolvedFaults { plan, cluster } = &mut self.faults;
         for node in &mut cluster.nodes {
             *node = renamed[node.as_str()].as_str().into();
@@ -388,7 +388,7 @@ mod tests {
     #[test]
     fn renumbered_nodes_keep_their_options_faults_and_operations() {
         let mut setup = setup_of(["n1", "n2", "n4"]);
-        setup.renumber_nodes();
+        setup.renumber_nodes(0);
         let planned = Setup::plan(&setup.trial_spec(), &Planner).unwrap();
 
         let expected = setup_of(["n0", "n1", "n2"]);

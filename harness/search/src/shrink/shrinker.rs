@@ -215,10 +215,10 @@ impl List<'_> {
 
                 // Close the gap in the usual names, because a program may build a tree or choose a
                 // hub by those names. Even a correct one could fail in a cluster of `n2` and `n3`.
-                // Names that the user has chosen stay as they are.
+                // Other names stay as they are.
                 let mut smaller = setup.restricted_to(spec);
-                if setup.spec.nodes.is_none() {
-                    smaller.renumber_nodes();
+                if let Some(first) = setup.spec.first_node_number() {
+                    smaller.renumber_nodes(first);
                 }
                 Some(smaller)
             }

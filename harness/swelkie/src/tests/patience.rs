@@ -771,3 +771,16 @@ fn smaller_run_has_no_new_crash_or_protocol_violation() {
         assert_eq!(shrunk.spec.nodes(), ["n0", "n1", "n2"]);
     }
 }
+
+#[test]
+fn smaller_run_keeps_maelstroms_names_without_a_gap() {
+    let options = options::<DeafHub<false>>();
+    let store = tempfile::tempdir().unwrap();
+    let mut spec = restarts(0).store(store.path()).build();
+    spec.set_nodes(["n1", "n2", "n3", "n4", "n5"].map(String::from).into());
+    let report = options.harness.run(&spec).unwrap();
+
+    let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
+    let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
+    assert_eq!(shrunk.spec.nodes(), ["n1", "n2"]);
+}
