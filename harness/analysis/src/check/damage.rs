@@ -7,7 +7,7 @@ use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
 use swelkie_checkers::{Anomaly, Class, Crash, History, Verdict};
 use swelkie_engine::{FaultNote, FinishedRun};
 use swelkie_faults::FaultKind;
-use swelkie_protocol::text::{excerpt, list, short, strip_colors};
+use swelkie_protocol::text::{list, log_line, short};
 use swelkie_store::report::{Cause, Warning, WarningKind};
 use swelkie_workloads::Invocation;
 
@@ -152,8 +152,8 @@ pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
             None => text += ", so it counts as down for good",
         }
         if let Some(line) = &write_off.last_line {
-            let line = excerpt(strip_colors(line).trim(), MAX_LINE);
-            let _ = write!(text, "; its last log line: {line}");
+            let line = log_line(line, MAX_LINE);
+            let _ = write!(text, "; its last log line: {}", line.trim());
         }
         warnings.push(Warning::new(WarningKind::WrittenOff, text));
     }

@@ -12,7 +12,7 @@
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
 use swelkie_engine::Exit;
 use swelkie_protocol::NodeId;
-use swelkie_protocol::text::{excerpt, strip_colors};
+use swelkie_protocol::text::{excerpt, log_line, strip_colors};
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 
@@ -192,7 +192,7 @@ fn evidence(stdout: &str) -> String {
     let mut shown: Vec<String> = stdout
         .lines()
         .take(MAX_LINES)
-        .map(|line| excerpt(stderr::expand_tabs(line), MAX_LINE_LEN))
+        .map(|line| log_line(line, MAX_LINE_LEN))
         .collect();
     if stdout.lines().nth(MAX_LINES).is_some() {
         shown.push("… (truncated)".to_owned());

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use swelkie_protocol::text::printable;
+use swelkie_protocol::text::log_line;
 
 /// Appends `heading` and the escaped and indented lines of `output`, unless `output` is empty.
 pub(crate) fn append(text: &mut String, heading: &str, output: &str) {
@@ -10,17 +10,12 @@ pub(crate) fn append(text: &mut String, heading: &str, output: &str) {
         return;
     }
     text.push_str(heading);
-    for line in printable(&expand_tabs(output)).lines() {
-        let _ = write!(text, "\n  {line}");
+    for line in output.lines() {
+        let _ = write!(text, "\n  {}", log_line(line, usize::MAX));
     }
 }
 
 /// Appends the end of a process's stderr, if there is any, to the sentence `text`.
 pub(super) fn append_tail(text: &mut String, tail: &str) {
     append(text, ". Its stderr ends with:", tail.trim());
-}
-
-/// Replaces tabs, which indent many tracebacks and would otherwise be escaped.
-pub(super) fn expand_tabs(output: &str) -> String {
-    output.replace('\t', "    ")
 }

@@ -169,6 +169,24 @@ fn summary_quotes_the_log_of_the_shutdown_separately() {
 }
 
 #[test]
+fn log_lines_are_shown_without_colors_tabs_and_carriage_returns() {
+    let project = Project::new();
+    let node = r"printf '\033[32m INFO\033[0m\tready\r\n\033creset\n' >&2; exit 1";
+    project.write_script("node", node);
+    let run = project.run(
+        "test -w echo --bin ./node --node-count 1 --init-timeout 60 --log-stderr --junit x.xml",
+    );
+
+    let timeline = show(project.root(), "--all");
+    let junit = project.read("x.xml");
+    for output in [&run.stderr, &run.stdout, &timeline, &junit] {
+        assert!(output.contains("INFO    ready\n"), "{output}");
+        assert!(!output.contains(r"\u{1b}["), "{output}");
+        assert!(output.contains(r"\u{1b}creset"), "{output}");
+    }
+}
+
+#[test]
 #[ignore = "slow"]
 fn finding_of_a_hunt_has_its_log_lines() {
     let directory = tempfile::tempdir().unwrap();

@@ -6,7 +6,7 @@
 
 use swelkie_faults::{FaultKind, Members, Schedule, Trigger, TriggerEvent};
 use swelkie_network::Endpoint;
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::log_line;
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 
 use super::matching::Fields;
@@ -112,7 +112,7 @@ impl Observation<'_> {
             Observation::Delivered(fields) => {
                 format!("{receiver} received {} from {sender}", noun(fields))
             }
-            Observation::Log(line) => format!("{sender} logged `{}`", excerpt(line, 80)),
+            Observation::Log(line) => format!("{sender} logged `{}`", log_line(line, 80)),
             Observation::Disk(point) => format!("{sender} {}", point.describe()),
         }
     }

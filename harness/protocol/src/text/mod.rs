@@ -1,7 +1,7 @@
 //! Text formatting: counts, lists, suggestions, and escaping of text that nodes control.
 //!
-//! Anything that a node wrote must pass through [`excerpt`] or [`printable`] before it is shown,
-//! because terminals and CI systems interpret some character sequences as commands.
+//! Anything that a node wrote must pass through [`excerpt`], [`printable`] or [`log_line`] before it
+//! is shown, because terminals and CI systems interpret some character sequences as commands.
 
 pub mod table;
 
@@ -24,7 +24,7 @@ pub fn excerpt_of_prefix(bytes: &[u8], len: u64, max: usize) -> String {
     const MAX_BYTES_PER_CHAR: usize = 4;
 
     // Decode only as much as can be shown, because the text may be very long.
-    let window = &bytes[..bytes.len().min(max * MAX_BYTES_PER_CHAR)];
+    let window = &bytes[..bytes.len().min(max.saturating_mul(MAX_BYTES_PER_CHAR))];
     let text = String::from_utf8_lossy(window);
     let shown_len = text
         .char_indices()
@@ -58,6 +58,18 @@ pub fn printable(text: &str) -> String {
         push_line(&mut out, line);
     }
     out
+}
+
+/// Prepares a line of a process's log for display, and truncates it to `max` characters. Pass
+/// [`usize::MAX`] to keep the whole line.
+///
+/// Loggers write colors, tabs and carriage returns even into a pipe. This function removes the colors
+/// and a trailing carriage return, expands the tabs, and escapes the rest like [`excerpt`].
+#[must_use]
+pub fn log_line(line: &str, max: usize) -> String {
+    let plain = strip_colors(line);
+    let expanded = plain.trim_end_matches('\r').replace('\t', "    ");
+    excerpt(&expanded, max)
 }
 
 /// Removes the ANSI escape sequences that color text: control sequences such as `ESC [ 31 m` and
@@ -301,6 +313,21 @@ mod tests {
             assert_eq!(printable(text), shown);
         }
         assert_eq!(excerpt(b"\t::group::", 99), "\\t\\u{3a}:group::");
+    }
+
+    #[test]
+    fn log_line_loses_its_formatting_and_cannot_control_the_terminal() {
+        for (line, shown) in [
+            ("\x1b[32m INFO\x1b[0m ready", " INFO ready"),
+            ("WARN\tslow\r", "WARN    slow"),
+            ("\x1b[31mfailed\r\x1b[0m", "failed"),
+            ("\x1b[2J\x1bcreset\rback", "\\u{1b}creset\\rback"),
+            ("\x1b[1m\t::error::x", "    \\u{3a}:error::x"),
+        ] {
+            assert_eq!(log_line(line, usize::MAX), shown);
+        }
+        // Colors do not count toward the length.
+        assert_eq!(log_line("\x1b[32mabc\x1b[0m", 3), "abc");
     }
 
     #[test]

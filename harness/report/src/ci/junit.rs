@@ -29,7 +29,7 @@ use rustc_hash::FxHashMap;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
-use swelkie_protocol::text::printable;
+use swelkie_protocol::text::{log_line, printable};
 use swelkie_store::report::Report;
 
 use super::{
@@ -363,7 +363,7 @@ fn system_err(attachments: &Attachments) -> String {
 
         let stderr = String::from_utf8_lossy(&tail.text);
         for line in stderr.trim_end().lines() {
-            let _ = writeln!(text, "  {}", element_text(line));
+            let _ = writeln!(text, "  {}", element_text(&log_line(line, usize::MAX)));
         }
     }
     text

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_engine::{FaultRecord, ViolationKind};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{counted, grouped, list, printable};
+use swelkie_protocol::text::{counted, grouped, list, log_line, printable};
 use swelkie_store::report::Cause;
 use swelkie_store::report::{LogLine, Report, ViolationReport};
 
@@ -306,7 +306,7 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
         let mut text = safe(&same_kind[0].description) + &format_occurrences(&same_kind);
         for line in same_kind[0].evidence() {
             text.push_str("\n  ");
-            text.push_str(&line.replace('\t', "    "));
+            text.push_str(&log_line(line, usize::MAX));
         }
         write_item(out, &label, None, &text);
     }

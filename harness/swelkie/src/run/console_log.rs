@@ -6,7 +6,7 @@ use swelkie_checkers::Nanos;
 use swelkie_engine::Omitted;
 use swelkie_engine::journal::{Activity, Batch, EventRecord, LoggedEvent, ProcessEvent};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::{excerpt, log_line};
 use swelkie_spec::RunSpec;
 use swelkie_store::journal::{Line, Observer, Reader, SentMessage, Stamp};
 
@@ -140,7 +140,7 @@ fn format_stderr(event: &ProcessEvent) -> Option<String> {
     let node = &event.node;
     match &event.activity {
         Activity::Log { text } | Activity::Assertion { text, .. } => {
-            let text = excerpt(text, MAX_STDERR_LENGTH);
+            let text = log_line(text, MAX_STDERR_LENGTH);
             Some(format!("{node}: {}{text}", event.prefix()))
         }
         Activity::LogsOmitted => Some(format!(

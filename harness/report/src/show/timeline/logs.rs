@@ -5,7 +5,7 @@ use std::io::{self, BufReader, Seek as _, SeekFrom};
 
 use swelkie_checkers::AnomalyKind;
 use swelkie_engine::journal::{EventRecord, LoggedEvent};
-use swelkie_protocol::text::{excerpt, strip_colors};
+use swelkie_protocol::text::log_line;
 use swelkie_store::archive::Archive;
 use swelkie_store::journal::Lines;
 use swelkie_store::report::LogLine;
@@ -82,10 +82,7 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
             if last.len() == MAX_LINES {
                 last.pop_front();
             }
-            let text = excerpt(
-                strip_colors(text.trim_end()).replace('\t', "    "),
-                MAX_LINE_CHARS,
-            );
+            let text = log_line(text.trim_end(), MAX_LINE_CHARS);
             last.push_back((
                 shape,
                 LogLine {

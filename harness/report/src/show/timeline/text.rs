@@ -6,7 +6,7 @@ use anstyle::Style;
 use swelkie_engine::DropReason;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{excerpt, short, strip_colors};
+use swelkie_protocol::text::{excerpt, log_line, short};
 use swelkie_store::timeline::{
     Activity, Event, EventKind, EventType, Fault, Message, Operation, ProcessEvent,
 };
@@ -163,6 +163,7 @@ impl Line {
     /// call.
     fn for_process(process: &ProcessEvent, detail: Detail) -> Line {
         let node = &process.node;
+        let max_chars = detail.limit(MAX_LOG_CHARS);
         match &process.activity {
             Activity::Start if process.incarnation == 0 => {
                 Line::new(node, "start", FAINT, String::new())
@@ -172,16 +173,18 @@ impl Line {
                 Line::new(node, "restart", HINT, text)
             }
             Activity::Exit { status } => Line::new(node, "exit", BAD, status.to_string()),
-            Activity::Log { text } => Line::new(node, "log", Style::new(), log_line(text, detail)),
+            Activity::Log { text } => {
+                Line::new(node, "log", Style::new(), log_line(text, max_chars))
+            }
             Activity::Assertion {
                 text,
                 failed: false,
-            } => Line::new(node, "assert", FAINT, log_line(text, detail)),
+            } => Line::new(node, "assert", FAINT, log_line(text, max_chars)),
             Activity::Assertion { text, failed: true } => Line::new(
                 node,
                 "assert",
                 BAD,
-                format!("FAILED {}", log_line(text, detail)),
+                format!("FAILED {}", log_line(text, max_chars)),
             ),
             Activity::Disk(call) => Line::new(node, "disk", FAINT, safe(&call.to_string())),
             Activity::DiskError(call) => Line::new(node, "disk", HINT, safe(&call.to_string())),
@@ -272,13 +275,7 @@ fn format_body(body: Option<&str>, detail: Detail) -> String {
     }
 }
 
-fn log_line(text: &str, detail: Detail) -> String {
-    let text = strip_colors(text.trim_end_matches('\r'));
-    // Stack traces are indented with tabs, which would otherwise be escaped.
-    abridge(&text.replace('\t', "    "), MAX_LOG_CHARS, detail)
-}
-
 /// Escapes text that a node controls, and truncates it to `max` characters if it is abridged.
 fn abridge(text: &str, max: usize, detail: Detail) -> String {
-    excerpt(text, detail.limit(max).min(text.len()))
+    excerpt(text, detail.limit(max))
 }
