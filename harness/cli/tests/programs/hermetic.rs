@@ -280,7 +280,7 @@ fn variable_passed_by_name_reaches_the_node_but_not_the_store() {
     let run = format!("{TEST} --bin ./own_host.py");
     let printed = project.expect(1, &format!("TOKEN=hunter2 {run} -- need TOKEN"));
     assert!(
-        printed.contains("if your node starts without --sim"),
+        printed.contains("if your node works without --sim"),
         "{printed}"
     );
     let printed = project.expect(1, &format!("{run} --env TOKEN -- need TOKEN"));
@@ -319,7 +319,7 @@ fn only_an_exit_before_init_ok_suggests_a_missing_variable() {
     ] {
         fs::write(project.path().join("node.sh"), &script).unwrap();
         let printed = project.expect(1, &format!("{TEST} -w broadcast --bin sh -- node.sh"));
-        let hint = "if your node starts without --sim";
+        let hint = "if your node works without --sim";
         assert_eq!(printed.contains(hint), has_hint, "{script}: {printed}");
     }
 }

@@ -90,7 +90,7 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
         return None;
     }
     // Lead with the condition, because the node may have crashed for any other reason.
-    let text = "if your node starts without --sim, it may need an environment variable that a \
+    let text = "if your node works without --sim, it may need an environment variable that a \
                 simulation does not pass on; pass it with --env NAME";
     Some(Warning::new(WarningKind::Option, text).about(Key::Sim.name()))
 }
