@@ -84,7 +84,13 @@ pub enum ProcessInput {
     },
     /// The process wrote a line to stderr. See [`Engine::needs_all_logs`](crate::Engine::needs_all_logs)
     /// for the lines to report.
-    Log(Bytes),
+    Log {
+        /// The line without its newline.
+        line: Bytes,
+        /// `true` if the process began the line before
+        /// [`Engine::begin_shutdown`](crate::Engine::begin_shutdown), and completed it afterward.
+        spans_shutdown: bool,
+    },
     /// The process wrote a line to the file named by `ANTITHESIS_SDK_LOCAL_OUTPUT`.
     AntithesisRecord(Bytes),
     /// The driver discarded output that may have contained assertions, so the run cannot be valid.

@@ -259,7 +259,10 @@ impl Processes {
         for action in actions {
             let event = match action {
                 NodeAction::Stdout(line) => ProcessInput::Line(line),
-                NodeAction::Stderr(line) => ProcessInput::Log(line),
+                NodeAction::Stderr(line) => ProcessInput::Log {
+                    line,
+                    spans_shutdown: false,
+                },
                 NodeAction::Antithesis(line) => ProcessInput::AntithesisRecord(line),
                 NodeAction::Exit => return self.exit(id.process, Exit::Code(0)),
             };

@@ -5,7 +5,7 @@ use std::process::Output;
 
 use serde_json::Value;
 
-use crate::common::project::Project;
+use crate::common::project::{Finished, Project};
 use crate::common::{binary, nodes_directory, quote, swelkie, text};
 
 /// Runs one node of `logging_echo.py` for a second. `options` may end with the node's arguments.
@@ -144,6 +144,60 @@ fn only_log_lines_from_the_shutdown_are_marked() {
         assert_eq!(output.matches("after the test").count(), 1, "{output}");
         assert!(output.contains("was closed) last line"), "{output}");
     }
+}
+
+/// Runs a node that writes `before` to stderr when it starts, and `after` when its stdin has closed.
+/// Both are formats of `printf`.
+fn run_with_split_line(mode: &str, before: &str, after: &str) -> (Project, Finished) {
+    let project = Project::new();
+    let node = format!(
+        "printf '{before}' >&2\n{} node echo\nprintf '{after}' >&2",
+        quote(binary())
+    );
+    project.write_script("node", &node);
+    let run = project.run(&format!(
+        "test -w echo --bin ./node --node-count 1 --time-limit 0.5 --rate 20 --seed 1 --no-report \
+         --init-timeout 60 --rpc-timeout 60 --shutdown-timeout 60 --log-stderr {mode}"
+    ));
+    (project, run)
+}
+
+fn assert_line_is_marked_by_its_start(mode: &str) {
+    let mark = "n0: (after the test, when stdin was closed) ";
+    for (before, after, expected) in [
+        ("early", "", "n0: early\n".to_owned()),
+        ("ear", r"ly\nlate", format!("n0: early\n{mark}late\n")),
+        (r"early\n", "late", format!("n0: early\n{mark}late\n")),
+    ] {
+        let (_, run) = run_with_split_line(mode, before, after);
+        let lines = run.stderr.split_inclusive('\n');
+        let without_times: String = lines
+            .filter_map(|line| Some(&line[line.find("n0: ")?..]))
+            .collect();
+        assert_eq!(without_times, expected, "{run}");
+    }
+}
+
+#[test]
+fn live_line_is_marked_by_its_start() {
+    assert_line_is_marked_by_its_start("");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn simulated_line_is_marked_by_its_start() {
+    assert_line_is_marked_by_its_start("--sim");
+}
+
+#[test]
+fn assertion_that_is_completed_after_the_test_is_final() {
+    let start = r#"{"assert": "always", "name": "done", "#;
+    let (project, run) = run_with_split_line("", start, r#""ok": false}\n"#);
+    assert!(run.stdout.starts_with("INVALID: node-assertion"), "{run}");
+    assert!(!run.stderr.contains("after the test"), "{run}");
+
+    let results = project.read("store/latest/results.json");
+    assert!(results.contains("is_at_shutdown"), "{results}");
 }
 
 #[test]

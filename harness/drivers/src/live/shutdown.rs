@@ -90,6 +90,7 @@ impl<C: Core> Driver<'_, C> {
     fn close_inputs(&mut self) {
         self.core.begin_shutdown();
         for process_id in ProcessId::all(self.nodes.len()) {
+            self.nodes[process_id].files.stderr.begin_shutdown();
             self.close_stdin(process_id);
             // Read the node's stdout at full speed again. Otherwise the node could block on stdout,
             // and not see EOF on stdin in time.

@@ -31,6 +31,8 @@ pub(super) struct LogLines {
     reader: LineReader,
     deaths: DeathFinder,
     races: RaceFinder,
+    /// `true` if the current incomplete line was already there when the shutdown began.
+    spans_shutdown: bool,
 }
 
 /// The lines that one chunk of a stream completed.
@@ -40,6 +42,8 @@ pub(crate) struct LogBatch {
     /// The report of a thread's death, if the lines have started or extended it.
     death: Option<LoggedPanic>,
     races: Vec<DataRace>,
+    /// `true` if the first line began before the shutdown, and was completed during it.
+    first_spans_shutdown: bool,
 }
 
 impl LogLines {
@@ -50,17 +54,29 @@ impl LogLines {
             reader,
             deaths: DeathFinder::default(),
             races: RaceFinder::default(),
+            spans_shutdown: false,
         }
+    }
+
+    /// Records that the shutdown begins, possibly in the middle of a line.
+    pub(super) fn begin_shutdown(&mut self) {
+        self.spans_shutdown = self.reader.is_mid_line();
     }
 
     /// Consumes the next chunk of the stream.
     pub(super) fn feed(&mut self, chunk: &[u8]) -> LogBatch {
+        let first_spans_shutdown = self.spans_shutdown;
+        if self.spans_shutdown && chunk.contains(&b'\n') {
+            self.spans_shutdown = false;
+        }
+
         let lines = self.reader.feed(chunk);
         LogBatch {
             stream: self.stream,
             death: self.deaths.feed(lines.text()),
             races: self.races.feed(lines.text()),
             lines,
+            first_spans_shutdown,
         }
     }
 
@@ -94,7 +110,7 @@ impl LogBatch {
             return inputs;
         }
 
-        for line in self.lines {
+        for (index, line) in self.lines.enumerate() {
             match line {
                 // Report a truncated line that may be JSON as a possibly lost assertion, because
                 // its `assert` key may be in the discarded part. Colors or a logger's prefix may
@@ -102,7 +118,8 @@ impl LogBatch {
                 Err(fragment) if fragment.prefix.contains(&b'{') => inputs.push(lost_line(id)),
                 Ok(text) | Err(Fragment { prefix: text, .. }) => {
                     if all || has_marker(&text) {
-                        inputs.push(self.stream.input(id, text));
+                        let spans_shutdown = index == 0 && self.first_spans_shutdown;
+                        inputs.push(self.stream.input(id, text, spans_shutdown));
                     }
                 }
             }
@@ -112,9 +129,12 @@ impl LogBatch {
 }
 
 impl Stream {
-    fn input(self, id: IncarnationId, line: Bytes) -> Input {
+    fn input(self, id: IncarnationId, line: Bytes, spans_shutdown: bool) -> Input {
         let event = match self {
-            Stream::Stderr => ProcessInput::Log(line),
+            Stream::Stderr => ProcessInput::Log {
+                line,
+                spans_shutdown,
+            },
             Stream::Antithesis => ProcessInput::AntithesisRecord(line),
         };
         Input::Process(id, event)

@@ -105,6 +105,12 @@ impl StderrLog {
         self.activity.record_send(now);
     }
 
+    /// Records that the test is over, so that a line which the node has already begun is not taken
+    /// for one from after the test.
+    pub(crate) fn begin_shutdown(&mut self) {
+        self.lines.begin_shutdown();
+    }
+
     /// Returns the last line of an incarnation, if that line lacks a newline.
     pub(crate) fn last_line(&mut self) -> LogBatch {
         self.lines.finish()

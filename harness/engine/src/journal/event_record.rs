@@ -40,8 +40,9 @@ pub struct ProcessEvent {
     pub node: String,
     /// The incarnation of the process, starting at 0.
     pub incarnation: u32,
-    /// `true` if the event was recorded after the test, once the driver had begun to close the stdin
-    /// of the processes. In a simulation, the time alone does not show that.
+    /// `true` if the event began after the test, once the driver had begun to close the stdin of the
+    /// processes. The time alone does not show that: many events of a simulation have the same time,
+    /// and a line is recorded only once it is complete.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_shutdown: bool,
     /// The type and payload of the event.
