@@ -5,4 +5,5 @@ mod ci;
 mod custom_checkers;
 mod driver;
 mod runs;
+mod shutdown_logs;
 mod special_files;

@@ -1,7 +1,7 @@
 //! One line of `events.jsonl`, with its writer and its parser.
 
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::{Damage, DiskCall, FailedCall, Time};
+use swelkie_protocol::{Damage, DiskCall, FailedCall, NodeId, Time};
 
 use super::json::{write_json, write_raw};
 use crate::io::Exit;
@@ -64,6 +64,22 @@ impl ProcessEvent {
             ""
         }
     }
+
+    /// Returns the path of the file with the process's stderr, relative to the run's directory.
+    #[must_use]
+    pub fn log_file(&self) -> String {
+        let name = NodeId::from(self.node.as_str()).file_name();
+        format!("nodes/{name}.stderr.log")
+    }
+
+    /// Returns the text that stands for [`Activity::LogsOmitted`] in a timeline.
+    #[must_use]
+    pub fn omission_note(&self) -> String {
+        format!(
+            "further log lines exceed a size limit; see {}",
+            self.log_file()
+        )
+    }
 }
 
 /// The type and payload of a [`ProcessEvent`]. Text from a process is not escaped for display.
@@ -95,7 +111,8 @@ pub enum Activity {
     DiskError(FailedCall),
     /// A `corrupt` fault damaged a file of the process.
     Damage(Damage),
-    /// The node's further log lines and assertions are omitted because of a size limit.
+    /// The process's further log lines are omitted because of a size limit. So are its assertions,
+    /// unless the limit is the one for the lines after a live test.
     LogsOmitted,
 }
 

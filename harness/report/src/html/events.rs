@@ -312,7 +312,7 @@ impl<'a> EventReader<'a> {
     }
 
     fn on_process(&mut self, time: Nanos, process: ProcessEvent) {
-        let (kind, mut text) = describe_activity(&process.activity);
+        let (kind, mut text) = describe_activity(&process);
         text.insert_str(0, process.prefix());
         let note = Note {
             process: Some(process.node),
@@ -366,9 +366,9 @@ impl<'a> EventReader<'a> {
     }
 }
 
-/// Returns the kind and the unescaped text of the note for `activity`.
-fn describe_activity(activity: &Activity) -> (StepKind, String) {
-    match activity {
+/// Returns the kind and the unescaped text of the note for an event of a process.
+fn describe_activity(process: &ProcessEvent) -> (StepKind, String) {
+    match &process.activity {
         Activity::Start => (StepKind::Start, String::new()),
         Activity::Exit { status } => (StepKind::Exit, status.to_string()),
         Activity::Log { text } => (StepKind::Log, shorten(text)),
@@ -377,10 +377,7 @@ fn describe_activity(activity: &Activity) -> (StepKind, String) {
         Activity::DiskError(call) => (StepKind::Disk, call.to_string()),
         Activity::Damage(damage) => (StepKind::Disk, damage.to_string()),
         Activity::Disk(call) => (StepKind::Disk, call.to_string()),
-        Activity::LogsOmitted => {
-            let text = "from now on, its log lines are omitted because of a size limit";
-            (StepKind::Omission, text.to_owned())
-        }
+        Activity::LogsOmitted => (StepKind::Omission, process.omission_note()),
     }
 }
 

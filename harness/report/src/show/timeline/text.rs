@@ -189,10 +189,7 @@ impl Line {
             Activity::Disk(call) => Line::new(node, "disk", FAINT, safe(&call.to_string())),
             Activity::DiskError(call) => Line::new(node, "disk", HINT, safe(&call.to_string())),
             Activity::Damage(damage) => Line::new(node, "disk", BAD, safe(&damage.to_string())),
-            Activity::LogsOmitted => {
-                let text = "from now on, its log lines are omitted because of a size limit";
-                Line::new(node, "note", HINT, text.to_owned())
-            }
+            Activity::LogsOmitted => Line::new(node, "note", HINT, process.omission_note()),
         }
     }
 }
