@@ -85,7 +85,7 @@ pub enum WarningKind {
     WrittenOff,
     /// A simulated node never became idle.
     Throttled,
-    /// A simulated node did too much work after its stdin was closed.
+    /// A node kept working or logging after its stdin was closed, and had to be stopped.
     SlowExit,
     /// The nodes could not be profiled.
     Trace,

@@ -48,6 +48,7 @@ use std::{panic, thread};
 
 use swelkie_engine::{Engine, Input, LoggedPanic, Output, ProcessId};
 use swelkie_protocol::Time;
+use swelkie_store::report::Warning;
 use tokio::runtime;
 use tracing::Instrument as _;
 use tracing::instrument::WithSubscriber as _;
@@ -80,6 +81,10 @@ pub trait Core {
     }
     /// Tells the core that the driver now closes the stdin of the processes.
     fn begin_shutdown(&mut self) {}
+    /// Returns `true` if a process has logged more lines after the test than the core records.
+    fn has_exceeded_shutdown_log_limit(&self, _process: ProcessId) -> bool {
+        false
+    }
     /// Returns `true` if the core has finished because it was interrupted.
     fn was_interrupted(&self) -> bool {
         false
@@ -119,6 +124,10 @@ impl Core for Engine {
         Engine::begin_shutdown(self);
     }
 
+    fn has_exceeded_shutdown_log_limit(&self, process: ProcessId) -> bool {
+        Engine::has_exceeded_shutdown_log_limit(self, process)
+    }
+
     fn was_interrupted(&self) -> bool {
         Engine::was_interrupted(self)
     }
@@ -131,8 +140,9 @@ pub struct LiveReport {
     pub finished: Time,
     /// The processes that did not exit in time after their stdin was closed.
     pub survivors: Vec<ProcessId>,
-    /// The first error that occurred while writing a node's stderr to its log.
-    pub log_error: Option<String>,
+    /// The warnings about a process that kept logging instead of exiting, and about a log that could
+    /// not be written.
+    pub warnings: Vec<Warning>,
     /// The first panic in the stderr of each node's last incarnation.
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.

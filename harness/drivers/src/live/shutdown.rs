@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use swelkie_engine::{Exit, ProcessId};
 use swelkie_protocol::Time;
+use swelkie_store::report::{Warning, WarningKind};
 
 use super::driver::{Driver, supervisor_error};
 use super::exiting::ExitWatch;
@@ -51,6 +52,8 @@ impl<C: Core> Driver<'_, C> {
         let survivors = ProcessId::all(self.nodes.len())
             .filter(|&process_id| self.nodes[process_id].is_running())
             .collect();
+        // Decide on this warning now, so that what a node logs in response to SIGTERM does not count.
+        let mut warnings = Vec::from_iter(self.slow_exit_warning(&watches));
         self.terminate(&watches)?;
         self.let_exit(&mut watches).await?;
 
@@ -59,13 +62,36 @@ impl<C: Core> Driver<'_, C> {
             .map_err(|error| Error::new("failed to stop the node processes", error))?;
         self.read_remaining_logs().await?;
 
+        if let Some(error) = &self.log_error {
+            warnings.push(Warning::new(WarningKind::Storage, error.to_string()));
+        }
         Ok(LiveReport {
             finished,
             survivors,
             panics,
             stacks,
-            log_error: self.log_error.as_ref().map(Error::to_string),
+            warnings,
         })
+    }
+
+    /// Returns a warning if a node that is still running has logged too much after the test.
+    fn slow_exit_warning(&self, watches: &[ExitWatch]) -> Option<Warning> {
+        // An interrupted node may have been in the middle of its work.
+        if self.core.was_interrupted() {
+            return None;
+        }
+
+        let process_id = watches
+            .iter()
+            .filter(|watch| watch.is_running())
+            .map(|watch| watch.id.process)
+            .find(|&process_id| self.core.has_exceeded_shutdown_log_limit(process_id))?;
+        let name = &self.nodes[process_id].files.name;
+        let text = format!(
+            "{name} kept logging after the test, and Swelkie had to stop it. Let your node exit \
+             when its stdin closes, or raise --shutdown-timeout if it needs more time"
+        );
+        Some(Warning::new(WarningKind::SlowExit, text))
     }
 
     fn watch_exits(&self) -> Vec<ExitWatch> {

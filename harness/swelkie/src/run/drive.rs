@@ -241,11 +241,7 @@ fn drive_processes(
         driver.trace = settings.trace.clone();
         driver.panics = report.panics;
         driver.stacks = report.stacks;
-        if let Some(error) = report.log_error {
-            driver
-                .warnings
-                .push(Warning::new(WarningKind::Storage, error));
-        }
+        driver.warnings = report.warnings;
     }
 
     if let Some(text) = settings.antithesis_warning(!spec.sim()) {
