@@ -42,19 +42,11 @@ fn lines_beyond_the_limit_are_only_in_the_log_file() {
         let timeline = project.run("show --timeline --all").stdout;
         for output in [&run.stderr, &timeline] {
             assert_eq!(output.matches("was closed) line ").count(), 2 * 1000);
-            assert_eq!(output.matches("; see nodes/n").count(), notes);
+            assert_eq!(output.matches("has more in nodes/n").count(), notes);
         }
         let log = project.read("store/latest/nodes/n1.stderr.log");
         assert_eq!(log.lines().count(), logged);
     }
-}
-
-#[test]
-fn note_names_no_log_file_that_is_not_kept() {
-    let project = project("log_lines 1001");
-    let run = test(&project, "--shutdown-timeout 60 --log-stderr --no-store");
-    assert!(run.stderr.contains("the log of n0 is omitted"), "{run}");
-    assert!(!run.stderr.contains("stderr.log"), "{run}");
 }
 
 #[test]

@@ -65,19 +65,15 @@ impl ProcessEvent {
         }
     }
 
-    /// Returns the path of the file with the process's stderr, relative to the run's directory.
-    #[must_use]
-    pub fn log_file(&self) -> String {
-        let name = NodeId::from(self.node.as_str()).file_name();
-        format!("nodes/{name}.stderr.log")
-    }
-
-    /// Returns the text that stands for [`Activity::LogsOmitted`] in a timeline.
+    /// Returns the text that stands for [`Activity::LogsOmitted`].
+    ///
+    /// The text speaks of "a stored run", because `--log-stderr` prints it before it is known whether
+    /// the run will be kept.
     #[must_use]
     pub fn omission_note(&self) -> String {
+        let name = NodeId::from(self.node.as_str()).file_name();
         format!(
-            "further log lines exceed a size limit; see {}",
-            self.log_file()
+            "the log is too long to show in full; a stored run has more in nodes/{name}.stderr.log"
         )
     }
 }

@@ -7,7 +7,7 @@ use swelkie_engine::Omitted;
 use swelkie_engine::journal::{Activity, Batch, EventRecord, LoggedEvent, ProcessEvent};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{excerpt, log_line};
-use swelkie_spec::{Keep, RunSpec};
+use swelkie_spec::RunSpec;
 use swelkie_store::journal::{Line, Observer, Reader, SentMessage, Stamp};
 
 /// The length at which bodies and destinations are truncated.
@@ -20,8 +20,6 @@ pub(super) struct ConsoleLog {
     logs_sends: bool,
     logs_deliveries: bool,
     logs_stderr: bool,
-    /// `true` if the nodes' log files are kept after the run, whatever its verdict.
-    keeps_log_files: bool,
     /// The only process whose sends and stderr are logged, if the log is restricted.
     source: Option<String>,
     /// The number of lines of the message journal that have been read.
@@ -36,7 +34,6 @@ impl ConsoleLog {
             logs_sends: spec.log_net_send(),
             logs_deliveries: spec.log_net_recv(),
             logs_stderr: spec.log_stderr(),
-            keeps_log_files: !spec.no_store() && spec.keep() == Keep::All,
             source,
             messages_read: 0,
             reader: Reader::default(),
@@ -62,7 +59,7 @@ impl ConsoleLog {
                 self.read_messages(messages.by_ref().take(preceding), emit);
                 if let LoggedEvent::Process(event) = &record.event
                     && self.includes(&event.node)
-                    && let Some(text) = format_stderr(event, self.keeps_log_files)
+                    && let Some(text) = format_stderr(event)
                 {
                     emit(record.time, &text);
                 }
@@ -139,21 +136,14 @@ fn format_message(id: u64, message: &SentMessage) -> String {
 }
 
 /// Returns the log line for an event, if it is about the stderr of a process.
-fn format_stderr(event: &ProcessEvent, keeps_log_files: bool) -> Option<String> {
+fn format_stderr(event: &ProcessEvent) -> Option<String> {
     let node = &event.node;
     match &event.activity {
         Activity::Log { text } | Activity::Assertion { text, .. } => {
             let text = log_line(text, MAX_STDERR_LENGTH);
             Some(format!("{node}: {}{text}", event.prefix()))
         }
-        Activity::LogsOmitted => {
-            let note = format!("from now on, the log of {node} is omitted because of its size");
-            if keeps_log_files {
-                Some(format!("{note}; see {}", event.log_file()))
-            } else {
-                Some(note)
-            }
-        }
+        Activity::LogsOmitted => Some(format!("{node}: {}", event.omission_note())),
         Activity::Start
         | Activity::Exit { .. }
         | Activity::Disk(_)
