@@ -116,7 +116,7 @@ impl Harness {
         // Give the number of nodes, because `maelstrom test` would otherwise choose other names than
         // the command that has planned this run, such as `maelstrom suite`.
         if is_maelstrom_alias(&self.program) && !spec.specifies_nodes() {
-            spec.set_nodes(spec.nodes());
+            spec.node_count = Some(spec.nodes().len());
         }
         test_command(&self.program_name(), &spec)
     }
