@@ -1,4 +1,4 @@
-//! A builder for handwritten test histories, and an assertion on their verdicts.
+//! A builder for test histories, and an assertion on their verdicts.
 //!
 //! Operations can be added in any order. Times are in milliseconds, and values are small integers.
 

@@ -1,4 +1,4 @@
-//! Handwritten histories that satisfy or violate each property.
+//! Small histories that satisfy or violate each property.
 
 use std::collections::BTreeSet;
 

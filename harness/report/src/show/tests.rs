@@ -1,4 +1,4 @@
-//! Snapshot tests of the terminal views, on a handwritten run.
+//! Snapshot tests of the terminal views, on a fixed run.
 //!
 //! ```text
 //!   1.0 s  c1 broadcasts 7 via n0      n0 ─► n1 at 1.1 s    n0 ─x n2 twice (partition-1)
