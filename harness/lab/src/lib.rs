@@ -41,6 +41,7 @@ mod members;
 mod overlap;
 pub mod result;
 pub mod runner;
+pub mod spreadsheet;
 pub mod sweep;
 #[cfg(test)]
 mod tests;

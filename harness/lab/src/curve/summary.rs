@@ -18,6 +18,7 @@ use super::steps::Step;
 use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::experiment::conclusion::{describe_conditions, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
+use crate::spreadsheet::write_row;
 use crate::threshold::FLOODING;
 
 /// The two contenders to suggest for a follow-up comparison, once a curve has been measured.
@@ -449,18 +450,21 @@ pub(super) fn format_share(share: f64) -> String {
 /// Returns an error if writing to `out` fails.
 pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
     let mut csv = csv::Writer::from_writer(out);
-    csv.write_record([
-        "nodes",
-        "target",
-        "setting",
-        "enough",
-        "reached-all",
-        "messages-per-value",
-        "median-ms",
-        "still-spreading",
-        "values",
-        "runs",
-    ])?;
+    write_row(
+        &mut csv,
+        [
+            "nodes",
+            "target",
+            "setting",
+            "enough",
+            "reached-all",
+            "messages-per-value",
+            "median-ms",
+            "still-spreading",
+            "values",
+            "runs",
+        ],
+    )?;
 
     for curve in curves {
         let settings = curve
@@ -472,18 +476,21 @@ pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
             .into_iter()
             .map(|(name, figures)| (name, figures, None));
         for (name, figures, verdict) in settings.chain(baselines) {
-            csv.write_record([
-                curve.question.sampling.cell.nodes.to_string(),
-                curve.target().to_string(),
-                name,
-                format_optional(verdict.map(|side| side == Side::Enough)),
-                figures.share().to_string(),
-                format_optional(figures.cost),
-                format_optional(figures.time.map(|time| time.as_nanos() as f64 / 1e6)),
-                figures.is_spreading.to_string(),
-                figures.reached_all.trials.to_string(),
-                figures.runs.to_string(),
-            ])?;
+            write_row(
+                &mut csv,
+                [
+                    curve.question.sampling.cell.nodes.to_string(),
+                    curve.target().to_string(),
+                    name,
+                    format_optional(verdict.map(|side| side == Side::Enough)),
+                    figures.share().to_string(),
+                    format_optional(figures.cost),
+                    format_optional(figures.time.map(|time| time.as_nanos() as f64 / 1e6)),
+                    figures.is_spreading.to_string(),
+                    figures.reached_all.trials.to_string(),
+                    figures.runs.to_string(),
+                ],
+            )?;
         }
     }
     csv.flush()

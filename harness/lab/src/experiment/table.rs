@@ -16,6 +16,7 @@ use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::{CutOff, Metric};
 use crate::result::CellResult;
+use crate::spreadsheet::write_row;
 use crate::threshold::{Candidates, Threshold, adjective};
 
 /// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
@@ -520,7 +521,7 @@ pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
         "trials",
         "cut-off",
     ]);
-    csv.write_record(names.iter().chain(&headers))?;
+    write_row(&mut csv, names.iter().chain(&headers))?;
 
     for result in results {
         for metric in Metric::all() {
@@ -537,7 +538,7 @@ pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
                 estimate.trials.to_string(),
                 result.is_lower_bound(metric).to_string(),
             ]);
-            csv.write_record(row)?;
+            write_row(&mut csv, row)?;
         }
     }
     csv.flush()
@@ -580,7 +581,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         "trials",
         "no-effect",
     ]);
-    csv.write_record(headers.iter().chain(&conditions))?;
+    write_row(&mut csv, headers.iter().chain(&conditions))?;
 
     for threshold in thresholds {
         let [low, high] = threshold.values();
@@ -603,7 +604,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
             ineffective_keys(&threshold.ineffective),
         ];
         row.extend(label_values(&conditions, &threshold.labels));
-        csv.write_record(row)?;
+        write_row(&mut csv, row)?;
     }
     csv.flush()
 }
