@@ -52,7 +52,7 @@ fn build_and_write(bencher: Bencher, messages: u32) {
     let path = Path::new(&directory).join(format!("{messages}.html"));
     let build = || {
         let report = html::render(&archive, &HtmlOptions::default());
-        html::write(&report, &path).expect("the report is written");
+        swelkie_store::regular_file::write(&path, &report.html).expect("the report is written");
         report
     };
     bencher.bench_local(build);

@@ -1,8 +1,8 @@
 //! `swelkie check`: checks a history recorded by Swelkie or by another tool.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -16,12 +16,13 @@ use swelkie_protocol::text::list;
 use swelkie_report::{html, summary};
 use swelkie_spec::parse;
 use swelkie_store::archive::Archive;
+use swelkie_store::output::OutputKind;
 use swelkie_store::report::Report;
 use swelkie_workloads::registry::{self, Options};
 
 use super::error::{bail_usage, usage_error};
 use super::flags::workload_parser;
-use super::{print, terminal};
+use super::{output, print, terminal};
 
 /// The text at the end of `swelkie check --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -157,6 +158,11 @@ impl CheckArguments {
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
 pub(crate) fn run(arguments: &CheckArguments, harness: &Harness) -> Result<ExitStatus> {
+    let report_file = match &arguments.report {
+        Some(path) => Some(output::named("--report", path, OutputKind::Page)?),
+        None => None,
+    };
+
     let stored_run = arguments.stored_run();
     let (subject, verdict) = match arguments.workload.as_deref() {
         Some(workload) => (
@@ -175,14 +181,14 @@ pub(crate) fn run(arguments: &CheckArguments, harness: &Harness) -> Result<ExitS
     };
     print(&text)?;
 
-    if let Some(path) = &arguments.report {
+    if let Some(file) = report_file {
         let report = html::render_history(
             subject,
             &arguments.history_name(),
             &verdict,
             stored_run.as_ref(),
         );
-        write_report(path, &report)?;
+        file.write(report).map_err(usage_error)?;
     }
     Ok(verdict.validity.into())
 }
@@ -240,11 +246,4 @@ fn check_model(arguments: &CheckArguments, harness: &Harness) -> Result<Verdict>
     })
     .with_context(|| arguments.history_name())
     .map_err(usage_error)
-}
-
-fn write_report(path: &Path, report: &str) -> Result<()> {
-    let name = terminal::display_name(&path.to_string_lossy());
-    fs::write(path, report)
-        .with_context(|| format!("cannot write {name}"))
-        .map_err(usage_error)
 }

@@ -2,10 +2,9 @@
 //! of these programs or built-in nodes is called a contender.
 
 use std::ffi::OsString;
-use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
@@ -14,15 +13,17 @@ use swelkie::suite::{
     self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind, TestCase,
 };
 use swelkie::{ExitStatus, Harness, Keep, NodePath, Registry, RunSpec, UsageError};
+use swelkie_report::shell::quote;
 use swelkie_spec::Key;
+use swelkie_store::output::{OutputFile, OutputKind};
 
 use crate::arguments::TestArguments;
-use crate::error::{bail_usage, usage_error};
+use crate::error::bail_usage;
 use crate::flags::{OUTPUT, TARGET, hide_defaults, list_only};
-use crate::lists;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, plan_test};
+use crate::{lists, output, terminal};
 
 /// The built-in suite whose defaults define the workload.
 const SCOREBOARD: &str = "scoreboard";
@@ -166,8 +167,10 @@ fn run_and_report(
     if flags.dry_run {
         return suite.dry_run();
     }
-    // Create the file first, so that a mistyped path does not waste the runs.
-    let csv = arguments.csv.as_deref().map(create_csv).transpose()?;
+    let csv = match &arguments.csv {
+        Some(path) => Some(output::named("--csv", path, OutputKind::Comparison)?),
+        None => None,
+    };
 
     let mut runner = Runner::new(&suite, flags, harness, reporter)?;
     runner.keep_reports = true;
@@ -182,7 +185,7 @@ fn run_and_report(
 
     // The table is printed even if the file cannot be written.
     let csv_result = match csv {
-        Some(file) => ranking.csv(file),
+        Some(file) => write_csv(&ranking, &file),
         None => Ok(()),
     };
     runner.publish_ranking(&ranking, suite.page_store())?;
@@ -191,10 +194,19 @@ fn run_and_report(
     Ok(status)
 }
 
-fn create_csv(path: &Path) -> Result<File> {
-    File::create(path)
-        .with_context(|| format!("cannot write {}", path.display()))
-        .map_err(usage_error)
+/// Writes `ranking` to `file`, unless an unfinished comparison would replace an earlier one.
+fn write_csv(ranking: &Ranking, file: &OutputFile) -> Result<()> {
+    if ranking.results.exit_status.is_interrupted() && file.has_earlier_output() {
+        terminal::note(&format!(
+            "{} still has the earlier comparison, because this one did not finish",
+            quote(file.path())
+        ));
+        return Ok(());
+    }
+
+    let mut csv = Vec::new();
+    ranking.csv(&mut csv)?;
+    Ok(file.write(csv)?)
 }
 
 impl CompareArguments {

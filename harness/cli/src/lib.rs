@@ -43,6 +43,7 @@ mod maelstrom;
 mod merge;
 mod new;
 mod node;
+mod output;
 mod plan;
 mod progress;
 mod replay;

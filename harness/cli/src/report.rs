@@ -1,5 +1,6 @@
 //! `swelkie report`: writes the HTML report of a stored run, or finds that of many runs.
 
+use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -11,10 +12,11 @@ use swelkie_report::html::{self, HtmlOptions};
 use swelkie_report::render::REPORT;
 use swelkie_spec::parse;
 use swelkie_store::archive::Window;
+use swelkie_store::output::{OutputFile, OutputKind};
 
 use super::error::{bail_usage, usage_error};
 use super::runs::{self, RunSelector};
-use super::{print, terminal};
+use super::{output, print, terminal};
 
 /// The text at the end of `swelkie report --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -106,29 +108,36 @@ fn write_report(arguments: &ReportArguments, window: Window) -> Result<PathBuf> 
     };
     let directory = arguments.selection.directory()?;
     let archive = runs::open_run(&directory)?;
-    let path = arguments
-        .out
-        .clone()
-        .unwrap_or_else(|| directory.join(REPORT));
+    let file = match &arguments.out {
+        Some(path) => output::named("--out", path, OutputKind::Page)?,
+        None => OutputFile::in_store(&directory.join(REPORT), OutputKind::Page)
+            .map_err(suggest_another_path)?,
+    };
 
     let start = Instant::now();
-    let (report, written) = terminal::with_spinner("rendering the report", || {
-        let report = html::render(&archive, &options);
-        let written = html::write(&report, &path);
-        (report, written)
-    });
-    written
-        .map_err(|error| usage_error(anyhow!("{error}\nhelp: choose another path with --out")))?;
+    let report =
+        terminal::with_spinner("rendering the report", || html::render(&archive, &options));
+    file.write(&report.html).map_err(suggest_another_path)?;
 
     for note in &report.omissions {
         eprintln!("note: {}", swelkie_protocol::text::printable(note));
     }
-    print(&format!(
+    let line = format!(
         "{}  ({}, {} messages, {})\n",
-        path.display(),
+        file.path().display(),
         short_size(report.html.len() as u64),
         report.messages,
         short_duration(start.elapsed())
-    ))?;
-    Ok(path)
+    );
+    // A stream may be stdout, where the line would become a part of the page.
+    if file.is_stream() {
+        eprint!("{line}");
+    } else {
+        print(&line)?;
+    }
+    Ok(file.path().to_owned())
+}
+
+fn suggest_another_path(error: io::Error) -> anyhow::Error {
+    usage_error(anyhow!("{error}\nhelp: choose another path with --out"))
 }

@@ -8,11 +8,9 @@
 //! start that the command did not finish, and only [`Reporter::finish`] removes that statement.
 
 use std::env;
-use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _, Write as _};
-use std::os::fd::AsFd as _;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::io::{self, Seek as _, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -22,18 +20,17 @@ use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
     self, Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
 };
+use swelkie_store::output::{OutputFile, OutputKind};
 
 use super::arguments::{CiRule, RunnerArguments};
 use super::error::{bail_usage, error_message, exit_status};
 use super::suite::is_challenge;
-use super::{print, terminal};
+use super::{output, print, terminal};
 
 /// A collector of test cases that writes the CI reports.
 pub(crate) struct Reporter {
     provider: Provider,
-    junit: Option<PathBuf>,
-    /// `true` if `junit` [is a stream](is_stream), which can take only one document.
-    is_stream: bool,
+    junit: Option<OutputFile>,
     /// GitHub's step summary, if the job has one.
     summary: Option<PathBuf>,
     /// The position of this command's [`notice`] in the summary.
@@ -87,8 +84,7 @@ impl Reporter {
         };
         let mut reporter = Reporter {
             provider,
-            junit: arguments.junit.clone(),
-            is_stream: arguments.junit.as_deref().is_some_and(is_stream),
+            junit: None,
             summary,
             notice: None,
             results: Results {
@@ -102,17 +98,7 @@ impl Reporter {
             return Ok(reporter);
         }
 
-        // If the user forgets the file's name, `--junit` takes the next word, which may be a suite.
-        if let Some(path) = &reporter.junit
-            && !reporter.is_stream
-            && (has_other_contents(path) || is_challenge(path))
-        {
-            bail_usage!(
-                "--junit names {}, which is not a JUnit report\n\
-                 help: put the name of the report after the option, as in `--junit junit.xml`",
-                path.display()
-            );
-        }
+        reporter.junit = arguments.junit.as_deref().map(junit_file).transpose()?;
         if let Some(path) = &reporter.summary {
             // `finish` warns if the summary cannot be written.
             reporter.notice = append_notice(path).unwrap_or_default();
@@ -210,18 +196,18 @@ impl Reporter {
     /// Writes the JUnit file while the command is still running. Does nothing for a stream, because
     /// a later write could not replace the contents.
     fn checkpoint(&self) -> Result<()> {
-        if self.is_stream {
+        if self.junit.as_ref().is_some_and(OutputFile::is_stream) {
             return Ok(());
         }
         self.write_junit()
     }
 
     fn write_junit(&self) -> Result<()> {
-        let Some(path) = &self.junit else {
+        let Some(file) = &self.junit else {
             return Ok(());
         };
         let xml = ci::junit(&self.results, &Attachments::for_case);
-        write_atomically(path, &xml).with_context(|| format!("cannot write {}", path.display()))
+        Ok(file.write(xml)?)
     }
 
     /// Appends to the step summary. Other commands may already have used part of its size limit.
@@ -288,75 +274,21 @@ fn time_span(duration: Duration) -> (u64, u64) {
     (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
-/// Returns `true` for a pipe, a device, or an open descriptor such as `/dev/fd/3`. A descriptor
-/// counts even if it leads to a regular file, because that file may be a log that must not be
-/// replaced.
-fn is_stream(path: &Path) -> bool {
-    let is_descriptor =
-        (path.starts_with("/dev") || path.starts_with("/proc")) && path.is_symlink();
-    is_descriptor
-        || own_output(path).is_some()
-        || fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
-}
-
-/// Returns `true` if `path` is a file that is not empty, and does not start like an XML report.
-fn has_other_contents(path: &Path) -> bool {
-    const EXAMINED_BYTES: u64 = 1024;
-
-    let mut start = Vec::new();
-    match File::open(path).and_then(|file| file.take(EXAMINED_BYTES).read_to_end(&mut start)) {
-        Ok(0) => false,
-        Ok(_) => {
-            let text = String::from_utf8_lossy(&start);
-            let text = text.trim_start_matches('\u{feff}').trim_start();
-            !text.starts_with("<?xml") && !text.starts_with("<testsuite")
-        }
-        Err(_) => path.is_file(),
-    }
-}
-
-/// Returns a duplicate of stdout or stderr, if `path` leads to one of them. Opening `path` again
-/// would create a separate file offset, and later output would then overwrite what was written
-/// there.
-fn own_output(path: &Path) -> Option<File> {
-    let target = fs::metadata(path).ok()?;
-    for descriptor in [io::stdout().as_fd(), io::stderr().as_fd()] {
-        let file = File::from(descriptor.try_clone_to_owned().ok()?);
-        let own = file.metadata().ok()?;
-        if own.dev() == target.dev() && own.ino() == target.ino() {
-            return Some(file);
-        }
-    }
-    None
-}
-
-/// Replaces a file atomically, or appends to a stream.
-fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
-    if is_stream(path) {
-        let mut stream = match own_output(path) {
-            Some(output) => output,
-            None => File::options().append(true).open(path)?,
-        };
-        return stream.write_all(text.as_bytes());
-    }
-    if path.is_dir() {
-        return Err(io::ErrorKind::IsADirectory.into());
+/// Checks the file that `--junit` names, and creates its directory.
+fn junit_file(path: &Path) -> Result<OutputFile> {
+    // If the user forgets the file's name, `--junit` takes the next word, which may be a suite.
+    if is_challenge(path) {
+        bail_usage!(
+            "--junit names {}, which is not a JUnit report\n\
+             help: put the name of the report after the option, as in `--junit junit.xml`",
+            path.display()
+        );
     }
     if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent)?;
+        // Ignore an error here. The check below fails too, and names the file.
+        let _ = fs::create_dir_all(parent);
     }
-    // If the path is a symbolic link, replace its target and not the link. The target would
-    // otherwise keep an earlier result.
-    let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
-
-    // The temporary file is in the same directory, because a rename cannot cross file systems.
-    let name = path.file_name().ok_or(io::ErrorKind::IsADirectory)?;
-    let mut hidden_name = OsString::from(".");
-    hidden_name.push(name);
-    let temporary = path.with_file_name(hidden_name);
-
-    fs::write(&temporary, text)?;
-    fs::rename(&temporary, path)
+    output::named("--junit", path, OutputKind::Junit)
 }
 
 fn warn_on_error(result: Result<()>) {

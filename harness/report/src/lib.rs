@@ -27,7 +27,7 @@
 //! print!("{}", summary(&archive.report, false));
 //!
 //! let report = html::render(&archive, &HtmlOptions::default());
-//! html::write(&report, Path::new("report.html"))?;
+//! std::fs::write("report.html", report.html)?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

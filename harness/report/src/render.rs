@@ -8,6 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use swelkie_analysis::propagation::MAX_JOURNAL_BYTES;
 use swelkie_store::archive::Archive;
+use swelkie_store::regular_file;
 
 use crate::ci;
 use crate::export::maelstrom;
@@ -48,7 +49,7 @@ fn write_report(archive: &Archive) -> io::Result<()> {
         ..HtmlOptions::default()
     };
     let report = html::render(archive, &options);
-    html::write(&report, &archive.directory.join(REPORT))
+    regular_file::replace(&archive.directory.join(REPORT), report.html)
 }
 
 fn render(renderers: &[Renderer], archive: &Archive) -> Vec<String> {

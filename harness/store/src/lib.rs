@@ -2,6 +2,7 @@
 //!
 //! - [`store`] writes a run's files, and [`archive`] reads them back. No other crate parses these
 //!   files. [`regular_file`] opens them without blocking on a FIFO that a node left in their place.
+//! - [`output`] writes files at paths where the user may already have something.
 //! - [`journal`] reads the message journal, `messages.jsonl`.
 //! - [`timeline`] merges all records of a run into one ordered stream of events.
 //! - [`report`] defines `results.json`.
@@ -19,6 +20,7 @@ mod exit_status;
 pub mod journal;
 mod layout;
 mod offset_mistake;
+pub mod output;
 pub mod paths;
 pub mod regular_file;
 pub mod report;

@@ -10,6 +10,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use rustix::fs::OFlags;
+use tempfile::NamedTempFile;
 
 use crate::tree::remove_tree;
 
@@ -69,12 +70,41 @@ pub fn create(path: &Path) -> io::Result<File> {
     File::create_new(path)
 }
 
-/// Writes a regular file in place of whatever is at `path`.
+/// Writes a regular file in place of whatever is at `path`, even a directory.
 ///
 /// # Errors
 /// Returns an error if the old entry cannot be removed or the file cannot be written.
 pub fn write(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
-    create(path)?.write_all(contents.as_ref())
+    if path.symlink_metadata().is_ok_and(|entry| entry.is_dir()) {
+        remove_tree(path)?;
+    }
+    replace(path, contents)
+}
+
+/// Creates or replaces a regular file atomically, so that a reader sees either the old contents or
+/// the new ones. A replaced file keeps its permissions.
+///
+/// # Errors
+/// Returns an error if the file cannot be written. The old file is then intact.
+pub fn replace(path: &Path, contents: impl AsRef<[u8]>) -> io::Result<()> {
+    let mut draft = create_draft(path)?;
+    if let Ok(old) = path.symlink_metadata()
+        && old.is_file()
+    {
+        // Ignore an error, because some file systems have no permissions.
+        let _ = draft.as_file().set_permissions(old.permissions());
+    }
+    draft.as_file_mut().write_all(contents.as_ref())?;
+    draft.persist(path)?;
+    Ok(())
+}
+
+/// Creates a temporary file that can be renamed to `path`. It is in the same directory, because a
+/// rename cannot cross file systems.
+pub(crate) fn create_draft(path: &Path) -> io::Result<NamedTempFile> {
+    let directory = path.parent().ok_or(io::ErrorKind::IsADirectory)?;
+    // Unlike `tempfile_in`, this gives the usual permissions, and errors that omit the draft's name.
+    tempfile::Builder::new().make_in(directory, |draft| File::create_new(draft))
 }
 
 /// Removes whatever is at `path`, if there is anything.

@@ -3,14 +3,12 @@
 //! An input may be a pipe, or may be edited later. Each run therefore saves its inputs, and its
 //! stored specification and reproduce command name those copies.
 
-use std::fs::{self, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::{fs, io};
 
 use swelkie_protocol::Seed;
 use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
-use swelkie_store::regular_file;
+use swelkie_store::{output, regular_file};
 
 /// The copies of the inputs of one run, which have not necessarily been written yet.
 pub(crate) struct StoredInputs {
@@ -61,10 +59,7 @@ impl StoredInputs {
         for copy in &self.copies {
             let path = copy.path();
             let text = copy.text().expect("a copy is in memory");
-            if regular_file::read_to_string(path).is_ok_and(|stored| stored == text) {
-                continue;
-            }
-            write_atomically(path, text).map_err(|error| {
+            save_copy(path, text).map_err(|error| {
                 let message = format!("cannot write {}: {error}", path.display());
                 io::Error::new(error.kind(), message)
             })?;
@@ -79,14 +74,19 @@ fn copy_in(store: &Path, name: &str, text: &str) -> InputFile {
     InputFile::from_text(store.join(format!("inputs/{digest:016x}/{name}")), text)
 }
 
-/// Writes a file so that concurrent runs never see a part of it.
-fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
-    let directory = path.parent().expect("the path is inside the store");
-    fs::create_dir_all(directory)?;
-    let mut file = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(0o666))
-        .tempfile_in(directory)?;
-    file.write_all(text.as_bytes())?;
-    file.persist(path)?;
-    Ok(())
+fn save_copy(path: &Path, text: &str) -> io::Result<()> {
+    match regular_file::read(path) {
+        Ok(stored) if stored == text.as_bytes() => return Ok(()),
+        // The user has edited the copy, which a `reproduce` command names. Restore it, because
+        // stored runs depend on it, but keep the edit beside it.
+        Ok(edited) => {
+            let extension = path.extension().unwrap_or_default();
+            let beside = path.with_file_name("edited").with_extension(extension);
+            output::write_keeping_earlier(&beside, edited)?;
+        }
+        Err(_) => {}
+    }
+
+    fs::create_dir_all(path.parent().expect("the path is inside the store"))?;
+    regular_file::replace(path, text)
 }

@@ -13,6 +13,7 @@ mod limits;
 mod logging;
 mod maelstrom;
 mod new;
+mod outputs;
 mod propagation;
 mod reports;
 mod requested;

@@ -278,13 +278,12 @@ fn failed_rewrite_leaves_no_temporary_file() {
     fs::create_dir(directory.join("report.html")).unwrap();
     let archive = Archive::open(&directory).expect("a run");
     let rendered = render(&archive, &HtmlOptions::default());
-    let error = swelkie_report::html::write(&rendered, &directory.join("report.html"));
-    let text = error.expect_err("the path is a directory").to_string();
-    assert!(text.contains("report.html"), "{text}");
+    let error = swelkie_store::regular_file::replace(&directory.join("report.html"), rendered.html);
+    error.expect_err("the path is a directory");
     let leftovers: Vec<_> = fs::read_dir(&directory)
         .unwrap()
         .map(|entry| entry.unwrap().file_name())
-        .filter(|name| name.to_string_lossy().starts_with(".report"))
+        .filter(|name| name.to_string_lossy().starts_with('.'))
         .collect();
     assert!(leftovers.is_empty(), "{leftovers:?}");
     let saved = Archive::open(&directory).expect("a run").report;

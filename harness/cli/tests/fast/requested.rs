@@ -178,7 +178,7 @@ fn junit_does_not_replace_another_kind_of_file() {
     project.write("ci.toml", DEFAULTS);
     for command in ["hunt", "suite other.toml", "merge"] {
         let run = project.run(&format!("{command} --junit ci.toml"));
-        assert!(run.stderr.contains("--junit names ci.toml"), "{run}");
+        assert!(run.stderr.contains("ci.toml: the file exists"), "{run}");
         assert_eq!(project.read("ci.toml"), DEFAULTS);
     }
 

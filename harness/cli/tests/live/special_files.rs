@@ -12,7 +12,7 @@ use crate::common::{binary, command, plain_command, split_words, text};
 /// Shell commands that create something other than a regular file at the path that follows.
 const CREATE_SPECIAL: [&str; 3] = ["mkfifo", "ln -s /dev/zero", "mkdir"];
 /// The files that Swelkie reads or writes after the checker has run.
-const FILES: &str = "history.jsonl messages.jsonl events.jsonl faults.toml .results.json junit.xml results.edn \
+const FILES: &str = "history.jsonl messages.jsonl events.jsonl faults.toml junit.xml results.edn \
                      history.edn jepsen.log regression.toml nodes/n0.stderr.log";
 
 fn write_script(path: &Path, body: &str) {

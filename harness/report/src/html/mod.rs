@@ -28,13 +28,8 @@ mod propagation;
 mod template;
 mod topology;
 
-use std::fs;
-use std::io;
-use std::path::Path;
-
 use swelkie_checkers::Verdict;
 use swelkie_store::archive::{Archive, Window};
-use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
 use crate::counterexample::Cluster;
@@ -105,20 +100,4 @@ pub fn render_history(
 ) -> String {
     let cluster = run.map(Cluster::from).unwrap_or_default();
     template::render_history(workload, source, verdict, cluster)
-}
-
-/// Writes `report` to `path` atomically, so a reader sees either the old file or the new one.
-///
-/// # Errors
-/// Returns an error that names `path` if the file cannot be written or renamed.
-pub fn write(report: &HtmlReport, path: &Path) -> io::Result<()> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let temp_path = path.with_file_name(format!(".{name}.{}", std::process::id()));
-    let written =
-        regular_file::write(&temp_path, &report.html).and_then(|()| fs::rename(&temp_path, path));
-    written.map_err(|error| {
-        let _ = fs::remove_file(&temp_path);
-        let text = format!("cannot write {}: {error}", path.display());
-        io::Error::new(error.kind(), text)
-    })
 }

@@ -16,7 +16,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::excerpt;
-use swelkie_store::regular_file;
+use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::report::Report;
 
 pub use badge::Badge;
@@ -85,6 +85,17 @@ impl PageKind {
             PageKind::Hunt => "hunt.html",
             _ => crate::render::REPORT,
         }
+    }
+
+    /// Returns the files that [`Page::save`] writes into `directory`: the page and its `page.json`.
+    ///
+    /// # Errors
+    /// Returns an error if one of them would replace something else.
+    pub fn files(self, directory: &Path) -> io::Result<[OutputFile; 2]> {
+        Ok([
+            OutputFile::in_store(&directory.join(self.file_name()), OutputKind::Page)?,
+            OutputFile::in_store(&directory.join(PageEntry::FILE), OutputKind::PageEntry)?,
+        ])
     }
 }
 
@@ -164,12 +175,10 @@ impl Page {
     /// # Errors
     /// Returns an error if either file cannot be written.
     pub fn save(&self, directory: &Path) -> io::Result<PathBuf> {
-        let path = directory.join(self.kind.file_name());
-        regular_file::write(&path, self.render())?;
-
-        let entry = serde_json::to_vec(&PageEntry::from(self))?;
-        regular_file::write(&directory.join(PageEntry::FILE), entry)?;
-        Ok(path)
+        let [page, entry] = self.kind.files(directory)?;
+        page.write(self.render())?;
+        entry.write(serde_json::to_vec(&PageEntry::from(self))?)?;
+        Ok(page.path().to_owned())
     }
 
     pub(crate) fn render_with(&self, additions: &Additions) -> String {

@@ -155,7 +155,7 @@ impl Investigator<'_> {
 
         // The number keeps the names distinct, because several groups can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, slug(cause));
-        let regression_test = self.directory.join(file_name);
+        let path = self.directory.join(file_name);
         let (shrunk, error) = self.shrink(group, limit)?;
         if let Some(error) = error {
             hunt.record_error(&error);
@@ -171,7 +171,7 @@ impl Investigator<'_> {
             return Ok(());
         }
 
-        self.save_test(&group.failure, &shrunk.original, &regression_test)?;
+        let regression_test = self.save_test(&group.failure, &shrunk.original, &path)?;
         let (report, symptoms) = self.store(group, &shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
             (self.unstored_report(&shrunk), BTreeMap::new())
@@ -223,8 +223,13 @@ impl Investigator<'_> {
     }
 
     /// Saves the `original` run of a `failure` as a regression test, without the optional faults that
-    /// the failure does not need. A repaired node may not survive those.
-    fn save_test(&self, failure: &Failure, original: &FailingRun, path: &Path) -> io::Result<()> {
+    /// the failure does not need. A repaired node may not survive those. Returns the test's path.
+    fn save_test(
+        &self,
+        failure: &Failure,
+        original: &FailingRun,
+        path: &Path,
+    ) -> io::Result<PathBuf> {
         let mut run = failure.control.as_deref().unwrap_or(original).clone();
         run.setup.spec = failure.reproducing(&run.setup.spec);
 

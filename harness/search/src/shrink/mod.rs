@@ -175,9 +175,8 @@ pub fn shrink(
     let mut regression_test = None;
     if !run.directory.join(MINIMIZED).exists() {
         let file = relative_to_current_dir(run.directory).join(REGRESSION_TEST);
-        save_regression_test(&original, run.cause, &file, &run.project, runner)
-            .map_err(RunError::from)?;
-        regression_test = Some(file);
+        let saved = save_regression_test(&original, run.cause, &file, &run.project, runner);
+        regression_test = Some(saved.map_err(RunError::from)?);
     }
 
     let (mut shrunk, error) = Shrunk::find(original, trials);

@@ -3,17 +3,20 @@
 //! A minimized run would make a poor test. It has only what the broken program needs to fail, and a
 //! repaired program may need more, such as a certain node, or time to elect a leader.
 
-use std::path::Path;
-use std::{fs, io};
+use std::io;
+use std::path::{Path, PathBuf};
 
 use swelkie_checkers::availability::Availability;
-use swelkie_store::regular_file;
+use swelkie_store::output;
 
 use super::setup::FailingRun;
 use crate::runner::Runner;
 
 /// Writes a suite file at `path` that repeats `run`, which has the `cause` with this key. The paths
 /// in the file are relative to `project`, the directory in which the user started the run.
+///
+/// Returns the path of the file, which gets a number if `path` already has another test. The user
+/// may have edited that test.
 ///
 /// If the file cannot be written, the error message contains its text, so that the test is not lost.
 pub(crate) fn save_regression_test(
@@ -22,7 +25,7 @@ pub(crate) fn save_regression_test(
     path: &Path,
     project: &Path,
     runner: &dyn Runner,
-) -> io::Result<()> {
+) -> io::Result<PathBuf> {
     let mut spec = run.setup.complete_spec();
 
     // Drop the limits unless the run has missed one. The test can then have further seeds, with
@@ -36,15 +39,9 @@ pub(crate) fn save_regression_test(
     let example = run.report.example_of(cause).unwrap_or(&run.report.headline);
     let text = runner.regression_test(cause, example, &spec, project);
 
-    // Write to a temporary file and rename it. On a full disk, writing in place would destroy the
-    // result of an earlier `shrink`.
-    let temporary = path.with_extension("tmp");
-    let result = regular_file::write(&temporary, &text).and_then(|()| fs::rename(&temporary, path));
-    result.map_err(|error| {
-        let _ = fs::remove_file(&temporary);
+    output::write_keeping_earlier(path, &text).map_err(|error| {
         let message = format!(
-            "cannot write {}: {error}\nhelp: to keep the regression test, save this suite:\n{}",
-            path.display(),
+            "{error}\nhelp: to keep the regression test, save this suite:\n{}",
             text.trim_end()
         );
         io::Error::new(error.kind(), message)

@@ -45,7 +45,7 @@ use streams::Streams;
 
 pub use crate::tree::{Scratch, remove_tree, restore_access};
 pub use files::ensure_writable;
-pub use run_path::{RunPath, relink, unlink};
+pub use run_path::{RunPath, ensure_linkable, relink, unlink};
 pub use streams::check_free_space;
 
 /// The number of bytes that a [buffered](Store::buffered) store keeps in memory.
@@ -306,13 +306,7 @@ impl Store {
         text.push('\n');
 
         let path = directory.join(RESULTS);
-        let temporary = directory.join(format!(".{RESULTS}"));
-        regular_file::write(&temporary, text.as_bytes())
-            .and_then(|()| fs::rename(&temporary, &path))
-            .map_err(|error| {
-                let _ = fs::remove_file(&temporary);
-                path_error("write", &path, &error)
-            })
+        regular_file::write(&path, text).map_err(|error| path_error("write", &path, &error))
     }
 }
 

@@ -37,11 +37,35 @@ impl RunPath {
 
         let parent = self.root.join(&self.workload);
         create_dirs(&parent)?;
+        ensure_linkable(&self.root, &self.workload)?;
 
         let _guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let directory = create_unique_dir(&parent, &self.name)?;
         link_latest(&self.root, &directory)?;
         Ok(directory)
+    }
+}
+
+/// Checks that the `latest` links for a run of `workload` would replace no file in the store `root`.
+///
+/// # Errors
+/// Returns an error that names the file.
+pub fn ensure_linkable(root: &Path, workload: &str) -> io::Result<()> {
+    ensure_no_file(&root.join("latest"))?;
+    ensure_no_file(&root.join(workload).join("latest"))
+}
+
+fn ensure_no_file(link: &Path) -> io::Result<()> {
+    match link.symlink_metadata() {
+        Ok(entry) if entry.is_file() && entry.len() > 0 => {
+            let text = format!(
+                "cannot link {} to the newest run, because a file has that name\n\
+                 help: move the file, or use --store to choose another location",
+                link.display()
+            );
+            Err(io::Error::new(io::ErrorKind::AlreadyExists, text))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -102,6 +126,7 @@ pub(super) fn replace_symlink(link: &Path, target: &Path) -> io::Result<()> {
     if !link.is_symlink() && link.join(RESULTS).is_file() {
         return Ok(());
     }
+    ensure_no_file(link)?;
 
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
     let name = format!(".latest-{}-{count}", std::process::id());

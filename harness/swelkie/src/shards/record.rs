@@ -3,15 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fs::{self, Permissions};
 use std::hash::Hasher as _;
-use std::io::{self, BufWriter, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use rustc_hash::FxHasher;
 use serde::{Deserialize, Serialize};
+use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::paths::slug;
 
 use super::ShardResults;
@@ -146,25 +145,11 @@ impl ShardRecord {
     /// Replaces the file atomically, because a merge may read it at any time.
     fn save(&self) -> io::Result<()> {
         let path = self.directory.join(FILE_NAME);
-        self.write(&path).map_err(|error| {
+        fs::create_dir_all(&self.directory).map_err(|error| {
             let message = format!("cannot write {}: {error}", path.display());
             io::Error::new(error.kind(), message)
-        })
-    }
-
-    fn write(&self, path: &Path) -> io::Result<()> {
-        fs::create_dir_all(&self.directory)?;
-        let file = tempfile::Builder::new()
-            .permissions(Permissions::from_mode(0o666))
-            .tempfile_in(&self.directory)?;
-
-        let mut writer = BufWriter::new(file.as_file());
-        serde_json::to_writer(&mut writer, self)?;
-        writer.flush()?;
-        drop(writer);
-
-        file.persist(path)?;
-        Ok(())
+        })?;
+        OutputFile::in_store(&path, OutputKind::ShardRecord)?.write(serde_json::to_vec(self)?)
     }
 }
 

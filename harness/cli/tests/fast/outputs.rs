@@ -1,0 +1,145 @@
+//! Output files, which replace nothing but an empty file or an earlier output of their kind.
+
+use std::fs;
+
+use crate::common::project::Project;
+
+const TEST: &str = "test -w echo --builtin echo --sim --time-limit 1 --seed 1";
+const COMPARE: &str =
+    "compare --builtin flood --builtin hub --node-count 3 --time-limit 1 --seed 1";
+const CHECK: &str = "check -w echo store/latest/history.jsonl";
+
+/// Returns a project with a stored run, and each command that ends with an option for a file.
+fn commands() -> (Project, [String; 4]) {
+    let project = Project::new();
+    assert_eq!(project.run(TEST).status, 0);
+    let commands = [
+        format!("{TEST} --store other --junit"),
+        format!("{COMPARE} --store other --csv"),
+        format!("{CHECK} --report"),
+        "report --out".to_owned(),
+    ];
+    (project, commands)
+}
+
+#[test]
+fn other_contents_are_refused_before_the_work_starts() {
+    let (project, commands) = commands();
+    for contents in [
+        "print('hello')\n",
+        "<?xml version=\"1.0\"?>\n<project/>\n",
+        "<!DOCTYPE html><html><title>Mine</title></html>",
+        "node,runs\nmine,3\n",
+    ] {
+        project.write("mine", contents);
+        for command in &commands {
+            let run = project.run(&format!("{command} mine"));
+            assert_eq!((run.status, &*run.stdout), (254, ""), "{command}: {run}");
+            assert!(run.stderr.contains("mine: the file exists"), "{run}");
+            assert_eq!(project.read("mine"), contents);
+        }
+    }
+
+    for command in &commands {
+        for path in ["store", "mine/inside", "new/"] {
+            let run = project.run(&format!("{command} {path}"));
+            assert_eq!((run.status, &*run.stdout), (254, ""), "{command}: {run}");
+        }
+    }
+    assert!(!project.path("other").exists());
+}
+
+#[test]
+fn output_replaces_an_empty_file_and_its_own_kind_only() {
+    let (project, commands) = commands();
+    for (index, command) in commands.iter().enumerate() {
+        let name = format!("output{index}");
+        project.write(&name, "");
+        assert_eq!(project.run(&format!("{command} {name}")).status, 0);
+
+        project.write(&name, &(project.read(&name) + "stale"));
+        let again = project.run(&format!("{command} {name}"));
+        assert_eq!(again.status, 0, "{again}");
+        assert!(!project.read(&name).ends_with("stale"), "{command}");
+    }
+
+    for (command, other_kind) in commands.iter().zip(["output1", "output2", "output0"]) {
+        assert_eq!(project.run(&format!("{command} {other_kind}")).status, 254);
+    }
+}
+
+#[test]
+fn output_can_go_to_a_pipe() {
+    let (project, commands) = commands();
+    let parts = ["</testsuites>", "\nhub,sim,valid,", "</html>", "</html>"];
+    for (command, part) in commands.iter().zip(parts) {
+        let run = project.run(&format!("{command} /dev/stdout"));
+        assert!(run.status == 0 && run.stdout.contains(part), "{run}");
+    }
+
+    let page = project.run("report --out /dev/stdout").stdout;
+    assert!(page.starts_with("<!DOCTYPE html>") && page.ends_with("</html>"));
+}
+
+#[test]
+fn report_keeps_a_page_of_the_user_in_the_run() {
+    let (project, _) = commands();
+    project.write("store/latest/report.html", "my notes");
+    assert_eq!(project.run("report").status, 254);
+    assert_eq!(project.read("store/latest/report.html"), "my notes");
+}
+
+#[test]
+fn file_called_latest_does_not_become_a_link() {
+    let hunt = "hunt -w echo --builtin echo --seed 1 --stress-count 1";
+    for name in ["store/latest", "store/echo/latest"] {
+        for command in [TEST, &format!("{TEST} --keep none"), hunt] {
+            let project = Project::new();
+            project.write(name, "mine");
+
+            let run = project.run(command);
+            assert_ne!(run.status, 0, "{run}");
+            assert!(run.to_string().contains("a file has that name"), "{run}");
+            assert_eq!(project.read(name), "mine");
+        }
+    }
+}
+
+#[test]
+fn second_shrink_keeps_an_edited_regression_test() {
+    let project = Project::new();
+    project.run("test -w echo --builtin broken-echo-garbles --sim --time-limit 1 --seed 1");
+    let run = fs::read_link(project.path("store/latest")).unwrap();
+    let run = format!("store/{}", run.display());
+    let shrink = || project.run(&format!("shrink {run}"));
+
+    // The same test is not saved twice.
+    for _ in 0..2 {
+        assert!(shrink().fact("regression").ends_with("/regression.toml"));
+    }
+    let path = format!("{run}/regression.toml");
+    let generated = project.read(&path);
+    let edited = generated.clone() + "# my edit\n";
+    project.write(&path, &edited);
+
+    assert!(shrink().fact("regression").ends_with("/regression-2.toml"));
+    assert_eq!(project.read(&path), edited);
+    assert_eq!(project.read(&format!("{run}/regression-2.toml")), generated);
+}
+
+#[test]
+fn edited_copy_of_an_input_is_kept_beside_the_restored_one() {
+    let project = Project::new();
+    let schedule = "network = { latency = \"1ms\" }\n";
+    project.write("faults.toml", schedule);
+    let test = format!("{TEST} --faults faults.toml");
+    project.run(&test);
+    let mut inputs = fs::read_dir(project.path("store/inputs")).unwrap();
+    let copies = inputs.next().unwrap().unwrap().path();
+    fs::write(copies.join("faults.toml"), "# my edit").unwrap();
+
+    assert_eq!(project.run(&test).status, 0);
+    let read = |name| fs::read_to_string(copies.join(name)).unwrap();
+    assert_eq!(read("faults.toml"), schedule);
+    assert_eq!(read("edited.toml"), "# my edit");
+}
