@@ -324,6 +324,66 @@ fn node_that_refuses_values_is_not_the_cheapest() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn store_that_refuses_requests_or_serves_few_does_not_win() {
+    let project = Project::new();
+    project.write_script("node", "exec python3 \"${0%/*}/grudging.py\" \"$@\"");
+    project.write("grudging.py", include_str!("../nodes/grudging.py"));
+    for (name, arguments) in [("refusing", "5 0"), ("slow", "1 0.2")] {
+        let comparison = project.run(&format!(
+            "compare --sim -w lin-kv --contender 'good=./node 1 0' \
+             --contender '{name}=./node {arguments}' --node-count 2 --concurrency 4 --latency 5 \
+             --time-limit 3 --seed 1 --test-count 1"
+        ));
+
+        let lines: Vec<&str> = comparison.stdout.lines().collect();
+        assert!(
+            lines[0].starts_with("good passed, at 2 messages"),
+            "{comparison}"
+        );
+        let shortfall = format!("{name} had fewer successful operations (");
+        assert!(lines[1].starts_with(&shortfall), "{comparison}");
+
+        // Nor does it beat the other in the chart, which has a ring for each unbeaten contender.
+        let page = project.read(comparison.fact("report"));
+        let rings = page.matches(r#" r="5""#).count();
+        assert!(rings == 2 || name == "slow", "{rings}");
+    }
+}
+
+#[test]
+fn every_workload_shows_successful_operations_and_their_latency() {
+    let project = Project::new();
+    for (nodes, title) in [
+        ("-w lin-kv --builtin lin-kv-proxy", "median"),
+        ("-w broadcast --builtin flood", "op"),
+    ] {
+        let options = format!(
+            "{nodes} --sim --node-count 3 --time-limit 2 --rate 100 --latency 5 \
+             --client-latency 2 --recovery-fixed --run-to-end --seed 1"
+        );
+        let test = project.run(&format!("test {options} --json")).json();
+        let ok = test["metrics"]["ops.ok"].as_f64().unwrap();
+        let latency = test["metrics"]["ops.latency.p50"].as_f64().unwrap();
+        assert!(ok > 0.0 && latency >= 4.0, "{test}");
+
+        let line = format!("compare {options} --test-count 1");
+        let row = &project.run(&format!("{line} --json")).json()["nodes"][0];
+        assert_eq!([&row["ok_ops"], &row["op_latency"]], [ok, latency]);
+
+        let comparison = project.run(&line);
+        let table = comparison.stdout.split("\n\n").nth(1).unwrap();
+        let lines: Vec<Vec<&str>> = table
+            .lines()
+            .map(|line| line.split_whitespace().collect())
+            .collect();
+        assert!(lines[0][0] == "ok" && lines[0].contains(&title), "{table}");
+        assert_eq!(lines[2][1], ok.to_string(), "{table}");
+        assert!(table.contains(&format!(" {latency} ms")), "{table}");
+    }
+}
+
+#[test]
 fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!("--builtin sample:fanout=1,among=others --builtin flood {SHORT}");

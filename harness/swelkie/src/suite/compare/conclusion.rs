@@ -10,10 +10,11 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity, three_digits};
 use swelkie_protocol::units::percent;
 
-use super::evidence::{acknowledged, is_lower, most_reliable, refuses_more};
+use super::display::format_operations;
+use super::evidence::{acknowledged, is_lower, loses_more, most_reliable, refuses_more};
 use super::{
     ContenderOutcome, LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure,
-    messages_per_value, reached_all, registry_entry, reports,
+    messages_per_value, reached_all, registry_entry, reports, successful_operations,
 };
 use crate::suite::TestResults;
 
@@ -85,6 +86,7 @@ enum Shortfall {
     Unknown,
     Skipped,
     RefusedValues,
+    FewerOperations,
     LostValues { is_cheaper: bool },
 }
 
@@ -294,6 +296,15 @@ impl Writer<'_> {
             Shortfall::Unknown => text += " had a run without a verdict",
             Shortfall::Skipped => text += " did not finish a run",
             Shortfall::RefusedValues => text += " acknowledged fewer values",
+            Shortfall::FewerOperations => {
+                text += " had fewer successful operations";
+                let counts = nodes
+                    .iter()
+                    .map(|node| Some(successful_operations(node)?.median));
+                if let Some(range) = format_range(counts, format_operations) {
+                    text += &format!(" ({range} per run)");
+                }
+            }
             Shortfall::LostValues { is_cheaper } => {
                 if is_cheaper {
                     text += " sent fewer messages";
@@ -333,8 +344,11 @@ impl Writer<'_> {
         let mut measured = nodes
             .iter()
             .filter(|other| ContenderOutcome::of(other).is_comparable());
-        if measured.any(|other| refuses_more(node, other)) {
+        if measured.clone().any(|other| refuses_more(node, other)) {
             return Shortfall::RefusedValues;
+        }
+        if !measured.any(|other| loses_more(node, other)) {
+            return Shortfall::FewerOperations;
         }
         let is_cheaper = reliable
             .iter()

@@ -22,7 +22,8 @@ use super::evidence::is_better;
 use super::latency::{LatencySource, MEDIAN, Obstacle};
 use super::{
     ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
-    measure, messages_per_value, reach_with_range, reached_all, registry_entry, reports, spread,
+    measure, median_operation_latency, messages_per_value, reach_with_range, reached_all,
+    registry_entry, reports, spread, successful_operations,
 };
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
@@ -66,12 +67,18 @@ enum Figure {
     Priority(Priority),
     /// The fraction of acknowledged values that reached all nodes.
     Reach,
+    /// The number of operations that succeeded.
+    Successes,
+    /// The median time from a request to its reply.
+    OperationLatency,
 }
 
 impl Figure {
     /// The columns in their order. Lost values have no column of their own, because `Reach` shows
     /// them as a share.
-    const ALL: [Figure; 9] = [
+    const ALL: [Figure; 11] = [
+        Figure::Successes,
+        Figure::OperationLatency,
         Figure::Reach,
         Figure::MessagesPerValue,
         Figure::Metric(RankingMetric::Messages),
@@ -102,6 +109,8 @@ impl Figure {
             Figure::Priority(Priority::Bulk) => "median,\nbulk",
             Figure::Metric(RankingMetric::Bytes) => "bytes\nper op",
             Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
+            Figure::Successes => "ok\nops",
+            Figure::OperationLatency => "op\nlatency",
         }
     }
 
@@ -117,6 +126,17 @@ impl Figure {
                 })?,
             ),
             Figure::Reach => return format_reach(node, medium),
+            Figure::Successes => {
+                let Spread { median, min, max } = successful_operations(node)?;
+                let range = [min, max].map(format_operations);
+                return Some(with_range(format_operations(median), range, medium));
+            }
+            // The column of the median latency already shows this figure.
+            Figure::OperationLatency if source == LatencySource::Operations => return None,
+            Figure::OperationLatency => (
+                RankingMetric::MedianLatency,
+                median_operation_latency(node)?,
+            ),
         };
         let range = [min, max].map(three_digits);
         Some(with_range(metric.format(median), range, medium))
@@ -273,7 +293,11 @@ impl Ranking<'_> {
             });
         }
         tradeoffs.push(Tradeoff {
-            title: "Latency against cost, for the values that reached all nodes",
+            title: if self.source == LatencySource::Operations {
+                "Latency against cost, for the operations that succeeded"
+            } else {
+                "Latency against cost, for the values that reached all nodes"
+            },
             axes: [self.cost_unit(), "median latency in ms"],
             contenders: self.contenders(RankingMetric::MedianLatency, |node| {
                 measure(node, RankingMetric::MedianLatency, self.source).map(Spread::to_array)
@@ -357,24 +381,36 @@ impl Ranking<'_> {
     /// Returns the table for the terminal, which fits [`MAX_WIDTH`] unless it has too many columns.
     fn terminal_table(&self) -> Table {
         let mut figures = Figure::ALL.to_vec();
-        let mut expendable = vec![
+
+        // The columns about operations go first if they do not tell the contenders apart.
+        let operations = [Figure::OperationLatency, Figure::Successes];
+        let (mut expendable, telling): (Vec<Figure>, Vec<Figure>) =
+            operations.into_iter().partition(|figure| {
+                let nodes = self.results.tests.iter();
+                nodes
+                    .map(|node| figure.cell(node, Medium::Terminal, self.source))
+                    .all_equal()
+            });
+        let uniform_count = expendable.len();
+        expendable.extend([
             Figure::Metric(RankingMetric::Bytes),
             Figure::Metric(RankingMetric::MaxLatency),
-        ];
+        ]);
         if self.kind == RankingKind::Survey {
             // A survey can also do without these columns. Its recommendations use the messages per
             // operation, and its `tolerates` column says which strategies may miss nodes.
             expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
         }
+        expendable.extend(telling);
         expendable.push(Figure::Metric(RankingMetric::MedianLatency));
         expendable.retain(|&figure| figure != Figure::of(self.metric));
 
         let mut table = self.table(&figures, Medium::Terminal);
-        for dropped in expendable {
+        for (index, dropped) in expendable.into_iter().enumerate() {
             let mut widths = table::widths(&table.rows);
-            // Drop the column of bytes rather than wrap a long name. For any other column, try
-            // wrapping the names first.
-            if dropped != Figure::Metric(RankingMetric::Bytes) {
+            // Drop the uniform columns and the column of bytes rather than wrap a long name. For
+            // any other column, try wrapping the names first.
+            if index >= uniform_count && dropped != Figure::Metric(RankingMetric::Bytes) {
                 widths[0] = widths[0].min(MIN_NAME_WIDTH);
             }
             if table::total_width(&widths) <= MAX_WIDTH {
@@ -437,6 +473,19 @@ impl Ranking<'_> {
             .iter()
             .positions(|node| ContenderOutcome::of(node) == ContenderOutcome::Failed);
         table.failed_rows = failed.map(|index| index + 1).collect();
+        self.explain_figures(&mut table, &figures, medium);
+        table
+    }
+
+    /// Adds the notes that explain the columns with these `figures` to `table`.
+    fn explain_figures(&self, table: &mut Table, figures: &[Figure], medium: Medium) {
+        let nodes = &self.results.tests;
+        if figures.contains(&Figure::Successes) {
+            table.note("ok ops: the client operations that succeeded in a run");
+        }
+        if figures.contains(&Figure::OperationLatency) {
+            table.note("op latency: the median time from a request to its successful reply");
+        }
         if figures.contains(&Figure::Reach) && self.has_losses() {
             table.note(
                 "values that reached all: counted over all runs; other runs may lose more or fewer",
@@ -445,10 +494,10 @@ impl Ranking<'_> {
         if nodes.iter().any(|node| node.counts().completed() > 1) {
             table.note(match medium {
                 Medium::Terminal => {
-                    "messages, bytes and latencies are measured per run; the table shows the median of the runs"
+                    "operations, messages, bytes and latencies are the median of the runs"
                 }
                 Medium::Page => {
-                    "messages, bytes and latencies are the median of the runs; below a figure is its range"
+                    "operations, messages, bytes and latencies are the median of the runs; below a figure is its range"
                 }
             });
         }
@@ -467,6 +516,7 @@ impl Ranking<'_> {
             table.note(match self.source {
                 LatencySource::Reads => "latency: the time from a broadcast until every read returns the value; lost values are left out",
                 LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
+                LatencySource::Operations => "latency: the time from a request to its successful reply",
             });
         }
         let mut sources = nodes
@@ -476,13 +526,12 @@ impl Ranking<'_> {
         if self.source == LatencySource::Messages && sources.any(|source| source.upper_bounds) {
             table.note("some latencies may be too high, because too few reads show which message delivers a value");
         }
-        self.note_missing_latencies(&mut table);
+        self.note_missing_latencies(table);
         if self.kind == RankingKind::Comparison && nodes.iter().any(left_topology) {
             table.note(
                 "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
             );
         }
-        table
     }
 
     fn note_missing_latencies(&self, table: &mut Table) {
@@ -653,6 +702,11 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
     } else {
         format!("{} to {} {plural}", grouped(min), grouped(max))
     }
+}
+
+/// Formats a number of operations. The median of an even number of runs need not be whole.
+pub(super) fn format_operations(count: f64) -> String {
+    grouped(count.round() as u64)
 }
 
 /// Formats the share of the values that reached all nodes. A page also has its range over the runs.

@@ -6,7 +6,7 @@
 //! and one fault affects many values. A difference also counts if the figures differ by a large
 //! factor in every run. With a single run, no other test is possible. The factor is only a rule of
 //! thumb, so the conclusion suggests more runs if there was only one. Reliability is compared over
-//! the values of all runs together.
+//! the values and the operations of all runs together.
 //!
 //! A node that sends nothing is cheap, but useless. In both the conclusion and the charts, a
 //! contender is therefore better than another only if it is not [less reliable](is_less_reliable).
@@ -17,7 +17,7 @@ use super::{
     ContenderOutcome, LatencySource, RankingMetric, finished_report, measure, reach_in_total,
     reports,
 };
-use crate::suite::{FaultActivity, RunSummary, TestResults};
+use crate::suite::{FaultActivity, RunResult, RunSummary, TestResults};
 
 /// The factor by which two figures must differ to count as different without a statistical test.
 const CLEAR_FACTOR: f64 = 2.0;
@@ -27,8 +27,8 @@ const CLEAR_FACTOR: f64 = 2.0;
 const CLEAR_FACTOR_IF_NOISY: f64 = 5.0;
 const FEW_OPERATIONS: u64 = 100;
 
-/// A contender counts as less reliable than a rival if its share of acknowledged values is below
-/// this fraction of the rival's share.
+/// A contender counts as less reliable than a rival if its share of acknowledged values, or its
+/// number of successful operations, is below this fraction of the rival's.
 const MIN_RELATIVE_AVAILABILITY: f64 = 0.9;
 
 /// The number of standard errors by which two shares must differ, for a confidence of 95%.
@@ -44,8 +44,13 @@ pub(super) fn most_reliable<'a>(nodes: &[&'a TestResults<'a>]) -> Vec<&'a TestRe
     let mut available = measured.clone();
     available.retain(|node| !measured.iter().any(|other| refuses_more(node, other)));
 
-    let mut reliable = available.clone();
-    reliable.retain(|node| !available.iter().any(|other| loses_more(node, other)));
+    let mut lossless = available.clone();
+    lossless.retain(|node| !available.iter().any(|other| loses_more(node, other)));
+
+    // Compare the numbers of operations last. A contender that replies at once and loses values
+    // must not displace one that takes the time to deliver them.
+    let mut reliable = lossless.clone();
+    reliable.retain(|node| !lossless.iter().any(|other| succeeds_less(node, other)));
     reliable
 }
 
@@ -72,9 +77,48 @@ pub(super) fn is_better(
     is_clearly_better && !is_less_reliable(first, second)
 }
 
-/// Returns `true` if `first` refused or lost clearly more values than `second`.
+/// Returns `true` if `first` served clearly less than `second`, or lost clearly more values.
 fn is_less_reliable(first: &TestResults, second: &TestResults) -> bool {
-    refuses_more(first, second) || loses_more(first, second)
+    refuses_more(first, second) || loses_more(first, second) || succeeds_less(first, second)
+}
+
+/// Returns `true` if clearly fewer operations succeeded with `first` than with `second`.
+///
+/// Compares the numbers of operations, and not the shares that succeeded. Clients wait for a reply
+/// before they send their next request, so a slow node gets few requests, and may serve them all.
+fn succeeds_less(first: &TestResults, second: &TestResults) -> bool {
+    let mut own = Proportion::default();
+    let mut other = Proportion::default();
+    for runs in paired_runs(first, second) {
+        let [Some(own_run), Some(other_run)] = runs.map(finished_report) else {
+            continue;
+        };
+
+        // Both were offered at least as many operations as the faster one received.
+        let offered = [own_run, other_run].map(|run| run.metrics.count_of("ops.count"));
+        let trials = offered[0].max(offered[1]);
+        for (total, run) in [(&mut own, own_run), (&mut other, other_run)] {
+            let successes = run.metrics.count_of("ops.ok");
+            *total += Proportion { successes, trials };
+        }
+    }
+
+    (own.successes as f64) < MIN_RELATIVE_AVAILABILITY * other.successes as f64
+        && share_is_lower(own, other)
+}
+
+/// Returns the runs of `first` and `second` that have the same seed, in pairs.
+fn paired_runs<'a>(
+    first: &TestResults<'a>,
+    second: &TestResults<'a>,
+) -> impl Iterator<Item = [&'a RunResult; 2]> + use<'a> {
+    let others = second.runs;
+    first.runs.iter().filter_map(move |run| {
+        let mut others = others.iter();
+        let other =
+            others.find(|other| (other.seed, other.repetition) == (run.seed, run.repetition))?;
+        Some([run, other])
+    })
 }
 
 /// Returns `true` if `first` acknowledged clearly fewer values than `second`. A node that refuses
@@ -104,7 +148,7 @@ pub(super) fn acknowledged(node: &TestResults) -> Option<f64> {
 }
 
 /// Returns `true` if `first` lost a clearly larger share of its values than `second`.
-fn loses_more(first: &TestResults, second: &TestResults) -> bool {
+pub(super) fn loses_more(first: &TestResults, second: &TestResults) -> bool {
     match [first, second].map(reach_in_total) {
         [Some(own), Some(other)] => share_is_lower(own, other),
         // Without counts, compare the outcomes: a contender that lost any value loses more than one
@@ -147,10 +191,7 @@ pub(super) fn is_lower(
     metric: RankingMetric,
     source: LatencySource,
 ) -> bool {
-    let pairs = first.runs.iter().filter_map(|run| {
-        let mut others = second.runs.iter();
-        let other =
-            others.find(|other| (other.seed, other.repetition) == (run.seed, run.repetition))?;
+    let pairs = paired_runs(first, second).filter_map(|[run, other]| {
         Some(Pair {
             first: metric.value(finished_report(run)?, source).ok()??,
             second: metric.value(finished_report(other)?, source).ok()??,

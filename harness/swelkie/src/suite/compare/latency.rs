@@ -1,4 +1,5 @@
-//! Measures, for `swelkie compare`, how long values took to reach all nodes.
+//! Measures, for `swelkie compare`, how long values took to reach all nodes. In a workload that
+//! spreads no values, the latency is that of the clients' operations instead.
 //!
 //! As in the summary of a test, the latency is taken from the recorded messages if possible, and
 //! otherwise from the clients' reads. Reads give lower figures than messages, so all contenders
@@ -33,6 +34,8 @@ const LONGEST_MAX: f64 = 0.75;
 pub(super) enum LatencySource {
     Reads,
     Messages,
+    /// The successful operations, in a workload that spreads no values.
+    Operations,
 }
 
 /// The reason why a latency was not measured.
@@ -47,6 +50,11 @@ pub(super) enum Obstacle {
 impl LatencySource {
     /// Returns the source for a comparison of `nodes`.
     pub(super) fn choose(nodes: &[TestResults]) -> LatencySource {
+        let mut specs = nodes.iter().map(|node| &node.test.spec);
+        if !specs.any(|spec| spec.workload_properties().propagates) {
+            return LatencySource::Operations;
+        }
+
         let (traced, untraced): (Vec<_>, Vec<_>) = nodes
             .iter()
             .partition(|node| LatencySource::Messages.obstacles(node).next().is_none());
@@ -87,8 +95,16 @@ impl LatencySource {
         priority: Option<Priority>,
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
+        if self == LatencySource::Operations {
+            // Only values have priorities.
+            return Ok(match priority {
+                Some(_) => None,
+                None => operation_latency(report, quantile),
+            });
+        }
+
         // Do not fall back on the reads, or --no-messages would change the figures.
-        if report.spec.no_messages() && report.spec.workload_properties().propagates {
+        if report.spec.no_messages() {
             return Err(Obstacle::NoMessages);
         }
 
@@ -125,6 +141,13 @@ impl LatencySource {
             _ => Err(Obstacle::RareReads),
         }
     }
+}
+
+/// Returns a `quantile` of the time from a request to its reply in milliseconds, or `None` if no
+/// operation succeeded.
+pub(super) fn operation_latency(report: &Report, quantile: &str) -> Option<f64> {
+    let latency = report.metrics.get(&format!("ops.latency.{quantile}"));
+    latency.map(Metric::as_f64)
 }
 
 /// Returns a `quantile` of the latency as reads measure it: the time for which reads still missed a

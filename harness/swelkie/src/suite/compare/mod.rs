@@ -21,7 +21,7 @@ use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
-use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
+use self::latency::{LatencySource, MAX, MEDIAN, Obstacle, operation_latency};
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
 /// A metric by which nodes are compared. Lower is better.
@@ -30,9 +30,10 @@ use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 pub enum RankingMetric {
     /// The messages between nodes, per operation.
     Messages,
-    /// The median latency of the values that reached all nodes.
+    /// The median latency of the values that reached all nodes or, in a workload that spreads no
+    /// values, of the successful operations.
     MedianLatency,
-    /// The maximum latency of the values that reached all nodes.
+    /// The maximum of the same latency.
     MaxLatency,
     /// The bytes between nodes, per operation.
     Bytes,
@@ -384,6 +385,18 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
     })
 }
 
+/// Returns the spread of the number of operations that succeeded in a run.
+fn successful_operations(node: &TestResults) -> Option<Spread> {
+    spread(node, |report| {
+        Ok(report.metrics.get("ops.ok").map(Metric::as_f64))
+    })
+}
+
+/// Returns the spread of the median time from a request to its reply, in milliseconds.
+fn median_operation_latency(node: &TestResults) -> Option<Spread> {
+    spread(node, |report| Ok(operation_latency(report, MEDIAN)))
+}
+
 /// Returns the share of acknowledged values that are in the final reads of all nodes, counted over
 /// all runs.
 ///
@@ -501,18 +514,31 @@ fn fields(node: &TestResults, source: LatencySource) -> Vec<(String, Value)> {
         ),
     ];
     for (key, numbers) in spreads.into_iter().chain(others) {
-        for (index, suffix) in ["", "_low", "_high"].into_iter().enumerate() {
-            let number = numbers.map(|numbers| numbers[index]);
-            fields.push((format!("{key}{suffix}"), json!(number)));
-        }
+        fields.extend(range_fields(key, numbers));
     }
     let source = match source {
         LatencySource::Reads => "reads",
         LatencySource::Messages => "messages",
+        LatencySource::Operations => "operations",
     };
     fields.push(("latency_source".to_owned(), json!(source)));
     fields.push(("ignores_topology".to_owned(), json!(left_topology(node))));
+
+    for (key, spread) in [
+        ("ok_ops", successful_operations(node)),
+        ("op_latency", median_operation_latency(node)),
+    ] {
+        fields.extend(range_fields(key, spread.map(Spread::to_array)));
+    }
     fields
+}
+
+/// Returns the fields of a figure and of its range, from `numbers` in the order `[value, low, high]`.
+fn range_fields(key: &str, numbers: Option<[f64; 3]>) -> [(String, Value); 3] {
+    [(0, ""), (1, "_low"), (2, "_high")].map(|(index, suffix)| {
+        let number = numbers.map(|numbers| numbers[index]);
+        (format!("{key}{suffix}"), json!(number))
+    })
 }
 
 #[cfg(test)]
