@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::assertion::{Assertion, RelativeAssertion};
 
 use crate::input::InputFile;
 use crate::options::{Key, RunSpec};
@@ -15,6 +15,7 @@ impl RunSpec {
     /// An option also overrides its alternatives. For example, `builtin` overrides a default `bin`.
     /// Limits and variables [add up](Key::adds_up): each replaces only the defaults for the same
     /// metric or variable. A lower bound does not replace an upper bound, or the reverse.
+    /// Nor does a limit that refers to a baseline replace a fixed one, or the reverse.
     #[must_use]
     pub fn or(&self, defaults: &RunSpec) -> RunSpec {
         let mut defaults = defaults.clone();
@@ -42,12 +43,14 @@ impl RunSpec {
             variable.name.clone()
         });
         add_defaults(&mut spec.assert, defaults.assert.as_deref(), |text| {
+            if let Some(relative) = RelativeAssertion::parse(text) {
+                let is_lower_bound = relative.margin().is_lower_bound();
+                return Some((relative.name().to_owned(), is_lower_bound, true));
+            }
             // A malformed limit has no metric. Planning rejects it.
-            let assertion: Assertion = text.parse().ok()?;
-            Some((
-                assertion.name().to_owned(),
-                assertion.limit().is_lower_bound(),
-            ))
+            let fixed: Assertion = text.parse().ok()?;
+            let is_lower_bound = fixed.limit().is_lower_bound();
+            Some((fixed.name().to_owned(), is_lower_bound, false))
         });
         add_defaults(
             &mut spec.availability,

@@ -29,7 +29,7 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
             .iter()
             .find(|each| spec.needs_repeated_reads(each))
     {
-        let other = match assertions.iter().find(|each| is_traffic(each.name())) {
+        let other = match assertions.iter().find(|each| is_fixed_traffic_limit(each)) {
             Some(traffic) => traffic.to_string(),
             None => Key::RecoveryFixed.to_string(),
         };
@@ -39,13 +39,20 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
     Ok(assertions)
 }
 
-/// Returns `true` if `spec` has an assertion about the messages that the nodes send.
-pub(super) fn limits_traffic(spec: &RunSpec) -> bool {
-    spec.asserts_on(is_traffic)
+/// Returns `true` if `spec` sets a fixed limit on the messages that the nodes send. A limit that
+/// refers to a baseline does not count, because its run has to be measured as the baseline was.
+pub(crate) fn limits_traffic(spec: &RunSpec) -> bool {
+    let mut assertions = spec
+        .assertions()
+        .iter()
+        .filter_map(|text| text.parse().ok());
+    assertions.any(|assertion| is_fixed_traffic_limit(&assertion))
 }
 
-fn is_traffic(metric: &str) -> bool {
-    metric.starts_with("net.servers.") || metric.starts_with("net.all.")
+fn is_fixed_traffic_limit(assertion: &Assertion) -> bool {
+    let metric = assertion.name();
+    let is_traffic = metric.starts_with("net.servers.") || metric.starts_with("net.all.");
+    is_traffic && !assertion.has_baseline()
 }
 
 #[cfg(test)]
@@ -73,6 +80,8 @@ mod tests {
             );
             assert!(waits(workload, node, "net.all.msgs < 800"), "{workload}");
             assert!(!waits(workload, node, "ops.count > 0"), "{workload}");
+            let relative = "net.all.msgs <= 800 (baseline 800)";
+            assert!(!waits(workload, node, relative), "{workload}");
         }
     }
 }

@@ -8,6 +8,8 @@
 //! upper limit on stable latency (the time until reads stop missing a value) is also undecided if
 //! the measurement meets it, but the reads were too rare to measure the latency precisely.
 
+mod relative;
+
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
@@ -21,6 +23,8 @@ use crate::metrics::{Metric, Metrics};
 use crate::set_full::Resolution;
 use crate::transactions;
 use crate::verdict::{Anomaly, Validity};
+
+pub use relative::{RelativeAssertion, format_change};
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,13 +124,8 @@ impl Limit {
     /// Returns `true` if `metric`, whose unit must fit the operand, meets the limit.
     #[must_use]
     pub fn holds_for(self, metric: Metric) -> bool {
-        let measured = match metric {
-            Metric::Count(count) => count as f64,
-            Metric::Number(number) => number,
-            Metric::Duration(nanos) => nanos as f64,
-        };
         let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
-        self.comparison.holds(measured, bound)
+        self.comparison.holds(in_base_unit(metric), bound)
     }
 
     /// Formats `metric` in the unit of this limit, with about three digits. A value that is close to
@@ -184,6 +183,15 @@ impl Limit {
     }
 }
 
+/// Returns `metric` in the unit of an [`Operand`], which is nanoseconds for a duration.
+fn in_base_unit(metric: Metric) -> f64 {
+    match metric {
+        Metric::Count(count) => count as f64,
+        Metric::Number(number) => number,
+        Metric::Duration(nanos) => nanos as f64,
+    }
+}
+
 /// A condition on one metric, parsed from `<metric> <operator> <value>`.
 ///
 /// In the name of the metric, the suffix `.median` is another spelling of `.p50`.
@@ -191,8 +199,10 @@ impl Limit {
 pub struct Assertion {
     name: String,
     limit: Limit,
-    /// The original text.
+    /// The text as the user wrote it.
     text: String,
+    /// The earlier figure that the limit is based on, if it comes from a [`RelativeAssertion`].
+    baseline: Option<Metric>,
 }
 
 /// An assertion that is malformed, or that does not fit its metric.
@@ -215,6 +225,16 @@ enum Reason {
     SingleEquals,
     #[error(transparent)]
     Operand(OperandError),
+    #[error(
+        "this limit needs a baseline\n\
+         help: pass --baseline baseline.json to `swelkie test` or `swelkie suite`\n\
+         help: to make that file, pass --baseline none --json > baseline.json"
+    )]
+    NoBaseline,
+    #[error(
+        "expected `baseline` with an optional margin, such as `baseline + 10%` or `baseline - 50ms`"
+    )]
+    Margin,
     #[error("unknown metric; did you mean `{0}`?")]
     MisspelledMetric(String),
     #[error("expected {distribution}.STATISTIC, where the statistic is {statistics}")]
@@ -255,6 +275,25 @@ impl FromStr for Assertion {
 }
 
 fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
+    let (name, comparison, value) = split_condition(text)?;
+    if relative::mentions_baseline(value) {
+        return relative::parse_resolved(&name, comparison, value);
+    }
+
+    let operand = parse_operand(value).map_err(Reason::Operand)?;
+    Ok(Assertion {
+        name,
+        limit: Limit {
+            comparison,
+            operand,
+        },
+        text: text.trim().to_owned(),
+        baseline: None,
+    })
+}
+
+/// Splits a condition into the name of its metric, its comparison, and its right-hand side.
+fn split_condition(text: &str) -> Result<(String, Comparison, &str), Reason> {
     let operator_start = text.find(['<', '>', '=', '!']).ok_or(Reason::Syntax)?;
     let (name, condition) = text.split_at(operator_start);
     let (comparison, value) = split_operator(condition)?;
@@ -268,16 +307,7 @@ fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
         Some(distribution) => format!("{distribution}.{MEDIAN}"),
         None => name.to_owned(),
     };
-    let operand = parse_operand(value.trim()).map_err(Reason::Operand)?;
-
-    Ok(Assertion {
-        name,
-        limit: Limit {
-            comparison,
-            operand,
-        },
-        text: text.trim().to_owned(),
-    })
+    Ok((name, comparison, value.trim()))
 }
 
 /// Parses the operator at the start of `condition`, and returns it with the remaining text.
@@ -326,6 +356,12 @@ impl Assertion {
     #[must_use]
     pub fn limit(&self) -> Limit {
         self.limit
+    }
+
+    /// Returns `true` if the limit was resolved from a [`RelativeAssertion`].
+    #[must_use]
+    pub fn has_baseline(&self) -> bool {
+        self.baseline.is_some()
     }
 
     /// Checks that the metric exists and that the value's unit fits it. Call this before the run.
@@ -406,13 +442,26 @@ impl Assertion {
             return Ok(());
         }
 
-        let measured = self.limit.format_measured(metric);
-        let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
+        let measured = self.describe_measured(metric);
+        let text = format!("`{}` does not hold: {measured}", short(&self.text));
         let anomaly = Anomaly {
             metric: Some(self.name.clone()),
             ..Anomaly::new(AnomalyKind::Assertion, text)
         };
         Err((Validity::Invalid, anomaly))
+    }
+
+    /// Returns a phrase that ends with the measured value, so that its unit can be appended.
+    fn describe_measured(&self, metric: Metric) -> String {
+        let new = self.limit.format_measured(metric);
+        let Some(baseline) = self.baseline else {
+            return format!("measured {new}");
+        };
+        let old = self.limit.format_measured(baseline);
+        match format_change(baseline.as_f64(), metric.as_f64()) {
+            Some(change) => format!("changed by {change}, from {old} to {new}"),
+            None => format!("changed from {old} to {new}"),
+        }
     }
 
     /// Returns the result of an assertion that cannot be evaluated for this `reason`.
