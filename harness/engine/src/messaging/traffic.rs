@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use swelkie_network::{Endpoint, Layout, Role};
-use swelkie_protocol::Time;
 use swelkie_protocol::units::short_size;
+use swelkie_protocol::{Body, Time};
 
-use super::Directory;
+use super::{Directory, VolumeByType};
 
 /// A number of messages and their total size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct Volume {
 }
 
 impl Volume {
-    fn add(&mut self, bytes: usize) {
+    pub(super) fn add(&mut self, bytes: usize) {
         self.messages += 1;
         self.bytes += bytes as u64;
     }
@@ -75,6 +75,8 @@ pub struct Traffic {
     pub clients: Volume,
     /// Messages without a client at either end.
     pub servers: Volume,
+    /// The part of `servers` that has a type.
+    by_type: VolumeByType,
     /// The time of the latest message without a client at either end.
     pub last_server_send: Option<Time>,
     /// Number of deliveries to or from a client, including duplicates.
@@ -110,6 +112,7 @@ impl Traffic {
             layout,
             clients: Volume::default(),
             servers: Volume::default(),
+            by_type: VolumeByType::default(),
             last_server_send: None,
             clients_delivered: 0,
             servers_delivered: 0,
@@ -140,8 +143,20 @@ impl Traffic {
     }
 
     /// Counts a message to an unknown destination, which belongs to no link.
-    pub(crate) fn record_unroutable(&mut self, bytes: usize) {
-        self.servers.add(bytes);
+    pub(crate) fn record_unroutable(&mut self, body: &Body) {
+        self.servers.add(body.len());
+        self.record_type(body);
+    }
+
+    /// Counts a message without a client at either end under its type.
+    pub(crate) fn record_type(&mut self, body: &Body) {
+        self.by_type.record(body);
+    }
+
+    /// Iterates over the types of the messages without a client at either end. Socket traffic has
+    /// no type, and only the first types are counted, so the sum can be less than `servers`.
+    pub fn message_types(&self) -> impl Iterator<Item = (&str, Volume)> {
+        self.by_type.iter()
     }
 
     /// Counts a delivery that happened `late_ns` nanoseconds after it was due.
