@@ -3,10 +3,10 @@
 //! parameter.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
 use swelkie::{ExitStatus, Seed};
 use swelkie_lab::curve::{self, Curve, CurveError};
@@ -14,6 +14,8 @@ use swelkie_lab::experiment::html;
 use swelkie_lab::runner::Control;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
 use swelkie_report::summary::safe;
+use swelkie_store::output::{OutputFile, OutputKind};
+use swelkie_store::paths::create_numbered_directory;
 
 use super::program::{self, NodeProgram, WatchedProgram};
 use super::progress::ExperimentProgress;
@@ -21,16 +23,17 @@ use super::{RunFlags, execute, results};
 use crate::error::usage_error;
 use crate::{cores, print};
 
-/// Measures `curves` in sequence, and stores them in `directory`. Whatever ends the search, the
-/// finished runs are reported. Returns the exit status.
+/// Measures `curves` in sequence, and stores them in a new directory whose name starts with `name`.
+/// Whatever ends the search, the finished runs are reported. Returns the exit status.
 pub(super) fn run(
     mut curves: Vec<Curve>,
     program: &NodeProgram,
     seed: Seed,
-    directory: &Path,
+    name: &str,
     flags: &RunFlags,
 ) -> Result<ExitStatus> {
     let signals = execute::start(flags)?;
+    let directory = &create_directory(&flags.common.out, name)?;
     let progress = ExperimentProgress::new(curves.len(), flags.common.quiet);
     let control = Control {
         jobs: flags.jobs.unwrap_or_else(cores),
@@ -46,9 +49,13 @@ pub(super) fn run(
     curves.retain(|curve| !curve.is_empty());
 
     let mut reported = Ok(());
-    if !curves.is_empty() {
+    if curves.is_empty() {
+        // This removes only an empty directory.
+        let _ = fs::remove_dir(directory);
+    } else {
         let commands: Vec<String> = curves
             .iter()
+            .filter(|curve| curve.is_finished())
             .filter_map(|curve| Some(program.compare_command(&curve.rematch()?, curve.cell())))
             .collect();
         if !flags.common.quiet {
@@ -69,8 +76,7 @@ pub(super) fn run(
         };
         reported = page.save(directory).map(drop);
     }
-    // Return the error from measuring first. If the directory cannot be written, both steps fail,
-    // but only the first error mentions `--out`.
+    // Return the error from measuring first, because it has ended the search.
     outcome?;
     reported?;
 
@@ -81,6 +87,19 @@ pub(super) fn run(
         }
         _ => Ok(ExitStatus::Success),
     }
+}
+
+/// Creates the directory of a search. Earlier searches keep theirs, because the same command gives
+/// other results once the user has edited the program.
+fn create_directory(out: &Path, name: &str) -> Result<PathBuf> {
+    // Keep only the kind of the error, because its own message would suggest `--store`.
+    create_numbered_directory(out, name).map_err(|error| {
+        usage_error(anyhow!(
+            "cannot store results in {}: {}\nhelp: choose another directory with --out",
+            out.display(),
+            error.kind()
+        ))
+    })
 }
 
 fn measure(
@@ -124,16 +143,10 @@ fn measure(
 
 /// Replaces `settings.csv` atomically.
 fn store(curves: &[Curve], directory: &Path) -> Result<()> {
-    let draft = directory.join("settings.csv.new");
-    fs::create_dir_all(directory)
-        .and_then(|()| curve::write_csv(curves, fs::File::create(&draft)?))
-        .and_then(|()| fs::rename(&draft, directory.join("settings.csv")))
-        .with_context(|| {
-            format!(
-                "cannot store results in {} (see --out)",
-                directory.display()
-            )
-        })
+    let mut csv = Vec::new();
+    curve::write_csv(curves, &mut csv)?;
+    OutputFile::in_store(&directory.join("settings.csv"), OutputKind::Settings)
+        .and_then(|file| file.write(csv))
         .map_err(usage_error)
 }
 
@@ -161,7 +174,7 @@ fn format_summary(curves: &[Curve], commands: &[String], directory: &Path) -> St
     }
 
     out.blank_line();
-    for sentence in curves.iter().flat_map(Curve::conclusion) {
+    for sentence in curves.iter().map(Curve::answer) {
         out.wrapped(&safe(&sentence), 2);
     }
     out.into_text()

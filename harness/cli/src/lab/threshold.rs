@@ -208,19 +208,6 @@ impl ThresholdArguments {
         // The baseline is the built-in sampling strategy that the program is compared with.
         let baseline = self.experiment(SAMPLING, block, &harness.registry)?;
 
-        // Put a digest of all inputs in the directory's name, so that different searches do not
-        // overwrite each other's results. `baseline.name` already has a digest of the cluster's
-        // conditions.
-        let inputs = format!(
-            "{} {program} {candidates} {} {wait:?}",
-            baseline.name, self.rate
-        );
-        let digest = baseline.seed.child(&inputs).0 as u32;
-        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-        let directory = self
-            .out
-            .join(format!("threshold-{stem}-{vary}-{digest:08x}"));
-
         let questions = baseline.searches.into_iter().map(|sampling| Question {
             parameter: vary.clone(),
             candidates,
@@ -232,11 +219,12 @@ impl ThresholdArguments {
         if !flags.common.quiet {
             environment::note_shim([&spec]);
         }
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
         curves::run(
             questions.map(Curve::new).collect(),
             &program,
             baseline.seed,
-            &directory,
+            &format!("threshold-{stem}-{vary}"),
             flags,
         )
     }

@@ -366,7 +366,33 @@ fn interrupted_search_keeps_the_rows_that_it_has_announced() {
         "{out}"
     );
     assert_eq!(row(&out, "p=0.00")[1], "0%");
-    assert!(results.join("report.html").exists());
+    let page = std::fs::read_to_string(results.join("report.html")).unwrap();
+    assert!(page.contains("The search did not finish."));
+    assert!(
+        !page.contains("enough for") && !out.contains("enough for"),
+        "{out}"
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn second_search_keeps_the_first() {
+    let project = Project::new();
+    let line =
+        "lab threshold --bin ./node --vary k=1..2 --n 2 --target 50% --trials 100 --env K={k}";
+    let tables = [("flood", 1), ("broken-never-gossip", 2)].map(|(node, number)| {
+        project.write_node("node", node);
+        let search = project.run(line);
+        let directory = format!("store/lab/threshold-node-k-{number}");
+        assert!(search.stdout.contains(&directory), "{search}");
+        project.read(&format!("{directory}/settings.csv"))
+    });
+
+    assert_ne!(tables[0], tables[1]);
+    assert_eq!(
+        project.read("store/lab/threshold-node-k-1/settings.csv"),
+        tables[0]
+    );
 }
 
 #[test]
@@ -390,6 +416,7 @@ fn program_that_crashes_ends_the_search() {
     assert_ne!(search.status, 0, "{search}");
     assert!(search.stderr.contains("ended at k=4"), "{search}");
     assert!(search.stdout.contains("fanout 4"), "{search}");
+    assert!(result_directories(project.root()).is_empty());
 }
 
 #[test]

@@ -31,17 +31,6 @@ pub struct Rematch {
 }
 
 impl Curve {
-    /// Returns the [answer](Curve::answer), preceded by a warning if the search did not finish.
-    #[must_use]
-    pub fn conclusion(&self) -> Vec<String> {
-        let mut paragraphs = Vec::new();
-        if !self.is_finished {
-            paragraphs.push("The search did not finish. These are its results so far.".to_owned());
-        }
-        paragraphs.push(self.answer());
-        paragraphs
-    }
-
     /// Returns the comparison with sampling, and the paragraphs that say what limits the answer.
     #[must_use]
     pub fn remarks(&self) -> Vec<String> {
@@ -63,6 +52,11 @@ impl Curve {
                  equal terms, pass --topology total."
             ));
         }
+        // The other paragraphs qualify the answer, and an unfinished search has none.
+        if !self.is_finished {
+            paragraphs.extend(self.describe_undecided(&rows));
+            return paragraphs;
+        }
         // Warn if a row at the edge of a range of sufficient settings has a verdict that is only
         // implied by a neighbor. Such a row may have as few as two runs.
         for row in borders(&rows, Side::Enough) {
@@ -70,7 +64,7 @@ impl Curve {
                 paragraphs.push(format!("{} had too few runs to be sure.", self.label(row)));
             }
         }
-        if rows.len() > 1 && self.is_always_enough(&rows) {
+        if rows.len() > 1 && rows.iter().all(|row| row.verdict == Some(Side::Enough)) {
             let is_flawless = rows.iter().all(Row::is_flawless);
             paragraphs.push(irrelevance(&self.question.parameter, is_flawless));
         }
@@ -83,6 +77,10 @@ impl Curve {
 
     /// Returns the paragraphs that describe the settings beyond the answer, for the HTML report.
     pub(crate) fn details(&self) -> Vec<String> {
+        if !self.is_finished {
+            return Vec::new();
+        }
+
         let rows = self.rows();
         let mut paragraphs = Vec::new();
 
@@ -114,11 +112,6 @@ impl Curve {
             ));
         }
         paragraphs
-    }
-
-    /// Returns `true` if the search has found all its settings to be enough.
-    fn is_always_enough(&self, rows: &[Row]) -> bool {
-        self.is_finished && rows.iter().all(|row| row.verdict == Some(Side::Enough))
     }
 
     /// Names the undecided settings, if there are any, and says how to decide more of them.
@@ -175,9 +168,16 @@ impl Curve {
             .next_multiple_of(100)
     }
 
-    /// Returns the sentence of the [conclusion](Curve::conclusion) that says which settings are enough.
+    /// Returns the sentence that says which settings are enough, or that the search did not finish.
     #[must_use]
     pub fn answer(&self) -> String {
+        if !self.is_finished {
+            return format!(
+                "The search did not finish. It has no answer for {}.",
+                self.heading()
+            );
+        }
+
         let rows = self.rows();
         let parameter = &self.question.parameter;
 

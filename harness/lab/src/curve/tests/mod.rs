@@ -116,7 +116,7 @@ fn search_with_baselines(mut curve: Curve, model: &Model, seed: u64) -> Curve {
 
 impl Curve {
     fn sentences(&self) -> Vec<String> {
-        [self.conclusion(), self.remarks()].concat()
+        [vec![self.answer()], self.remarks()].concat()
     }
 }
 
