@@ -2,7 +2,6 @@
 //! complete, so that an interrupted experiment can be resumed. An experiment consists of cells,
 //! which are combinations of its settings, and of searches for the threshold of a parameter.
 
-use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
@@ -21,7 +20,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_report::summary::safe;
 
 use super::progress::ExperimentProgress;
-use super::results::{ExperimentResults, report_results};
+use super::results::{ExperimentResults, ResultFiles, report_results, task_count};
 use super::shards::RunningShard;
 use super::{ExperimentFlags, RunFlags};
 use crate::error::{bail_usage, usage_error};
@@ -53,16 +52,23 @@ pub(crate) fn run_all(
 ) -> Result<ExitStatus> {
     let signals = start(flags)?;
 
+    // Check all files first, so that a refusal does not come after the work on other experiments.
+    let files: Vec<ResultFiles> = experiments
+        .iter()
+        .map(|experiment| result_files(experiment, flags))
+        .collect::<Result<_>>()?;
+
     let has_several = experiments.len() > 1;
     let mut summary_rows = Vec::new();
     let mut worst = ExitStatus::Success;
-    for mut experiment in experiments {
+    for (mut experiment, files) in experiments.into_iter().zip(&files) {
         if has_several && !flags.common.quiet {
             let separator = if summary_rows.is_empty() { "" } else { "\n" };
             print(&format!("{separator}# {}\n", safe(&experiment.name)))?;
         }
         let start = Instant::now();
-        let (status, results) = run_experiment(&mut experiment, flags, harness, signals.flag())?;
+        let (status, results) =
+            run_experiment(&mut experiment, flags, files, harness, signals.flag())?;
         summary_rows.push(summary_row(experiment.name, &results, start.elapsed()));
         if status == INTERRUPTED {
             worst = signals.exit_status().unwrap_or(status);
@@ -75,6 +81,14 @@ pub(crate) fn run_all(
         print(&format!("\n{}\n", format_summary(summary_rows)))?;
     }
     Ok(worst)
+}
+
+fn result_files(experiment: &Experiment, flags: &RunFlags) -> Result<ResultFiles> {
+    let mut directory = flags.common.out.join(&experiment.name);
+    if let Some(shard) = flags.shard {
+        directory.push(shard.directory());
+    }
+    ResultFiles::new(&directory, "--out")
 }
 
 /// Returns the row of one experiment for [`format_summary`].
@@ -115,23 +129,22 @@ fn prepare(experiment: &mut Experiment, flags: &ExperimentFlags) {
 fn run_experiment(
     experiment: &mut Experiment,
     flags: &RunFlags,
+    files: &ResultFiles,
     harness: &Harness,
     stop: &AtomicBool,
 ) -> Result<(ExitStatus, ExperimentResults)> {
     prepare(experiment, &flags.common);
-    let mut directory = flags.common.out.join(&experiment.name);
     let mut running_shard = None;
     if let Some(shard) = flags.shard {
-        directory.push(shard.directory());
-        running_shard = RunningShard::start(experiment, shard, &directory)?;
+        running_shard = RunningShard::start(experiment, shard, &files.directory)?;
         restrict_to_shard(experiment, shard);
     }
 
-    let results = run_tasks(experiment, flags, &directory, stop)?;
+    let results = run_tasks(experiment, flags, files, stop)?;
     if let Some(running_shard) = running_shard {
         running_shard.end(&results.cells)?;
     }
-    let status = report_results(experiment, &results, &flags.common, &directory)?;
+    let status = report_results(experiment, &results, &flags.common, files)?;
 
     // Only an interrupt leaves a task without a result, because errors have returned above.
     let done = results.finished_tasks();
@@ -161,6 +174,7 @@ fn restrict_to_shard(experiment: &mut Experiment, shard: Shard) {
     experiment.cells = shard::select(cells, shard.index, shard.count);
     experiment.title += &format!(": shard {shard}");
     experiment.conclusion = None;
+    experiment.note = None;
 
     // Expected values are checked only after merging, so that a batch system does not mistake a
     // mismatch for a failed shard.
@@ -169,17 +183,11 @@ fn restrict_to_shard(experiment: &mut Experiment, shard: Shard) {
     }
 }
 
-/// Returns the number of tasks. A task is either a cell, which is one combination of an
-/// experiment's settings, or a threshold search.
-fn task_count(experiment: &Experiment) -> usize {
-    experiment.cells.len() + experiment.searches.len()
-}
-
 /// Runs the cells and then the threshold searches. The results are incomplete if `stop` is set.
 fn run_tasks(
     experiment: &Experiment,
     flags: &RunFlags,
-    directory: &Path,
+    files: &ResultFiles,
     stop: &AtomicBool,
 ) -> Result<ExperimentResults> {
     let progress = ExperimentProgress::new(task_count(experiment), flags.common.quiet);
@@ -191,8 +199,9 @@ fn run_tasks(
 
     let stored_cells = run_or_load(
         &experiment.cells,
-        directory,
+        files,
         flags,
+        &progress,
         |cell| result::key(cell, experiment.seed, experiment.trials),
         |index, cell| {
             progress.start_task(index);
@@ -203,8 +212,9 @@ fn run_tasks(
     let mut unfinished = None;
     let stored_thresholds = run_or_load(
         &experiment.searches,
-        directory,
+        files,
         flags,
+        &progress,
         |search| search.key(experiment.seed),
         |index, search| {
             let task = experiment.cells.len() + index;
@@ -241,6 +251,7 @@ fn run_tasks(
         cells,
         thresholds,
         has_unfinished_search,
+        is_shard: flags.shard.is_some(),
         shard_problems: Vec::new(),
     })
 }
@@ -249,8 +260,9 @@ fn run_tasks(
 /// and storing its result. Stops at the first task that is interrupted.
 fn run_or_load<T, R: Record + Clone>(
     tasks: &[T],
-    directory: &Path,
+    files: &ResultFiles,
     flags: &RunFlags,
+    progress: &ExperimentProgress,
     key: impl Fn(&T) -> String,
     mut execute: impl FnMut(usize, &T) -> Result<Option<R>>,
 ) -> Result<Vec<R>> {
@@ -259,11 +271,14 @@ fn run_or_load<T, R: Record + Clone>(
         return Ok(Vec::new());
     }
 
-    let file = directory.join(R::FILE);
-    if flags.from_scratch && file.exists() {
-        std::fs::remove_file(file)?;
+    // Open the file even to discard it, because that checks that it has nothing but results.
+    let mut store = ResultStore::<R>::open(&files.directory).map_err(usage_error)?;
+    if flags.from_scratch {
+        store.clear()?;
     }
-    let mut store = ResultStore::<R>::open(directory).map_err(usage_error)?;
+    if tasks.iter().any(|task| store.get(&key(task)).is_none()) {
+        progress.suspend(|| files.keep_outdated(&store))?;
+    }
 
     let mut results = Vec::new();
     for (index, task) in tasks.iter().enumerate() {

@@ -82,6 +82,11 @@ impl ExperimentProgress {
         }
     }
 
+    /// Hides the status line while `action` prints something.
+    pub(crate) fn suspend<T>(&self, action: impl FnOnce() -> T) -> T {
+        self.bar.suspend(action)
+    }
+
     fn describe_task(&self, index: usize) -> String {
         match self.tasks {
             1 => "measuring".to_owned(),

@@ -3,7 +3,7 @@
 //! of its settings.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -22,7 +22,7 @@ use swelkie_report::ci;
 use swelkie_report::summary::safe;
 
 use super::ExperimentFlags;
-use super::results::{self, ExperimentResults};
+use super::results::{self, ExperimentResults, ResultFiles};
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
 use crate::print;
@@ -126,11 +126,11 @@ pub(crate) fn report_merges(
     let mut entries = Vec::new();
 
     for merge in merges {
-        let merged = MergedExperiment::new(merge, store);
+        let merged = MergedExperiment::new(merge, store)?;
         reporter.add(merged.ci_cases());
         merged.store_cells()?;
         if output.json {
-            results::write_files(&merged.experiment, &merged.results, &merged.directory)?;
+            results::write_files(&merged.experiment, &merged.results, &merged.files)?;
         } else {
             merged.write_files_and_print()?;
         }
@@ -153,20 +153,20 @@ struct MergedExperiment {
     /// The texts and parameters of the experiment. Its cells are known only by their results.
     experiment: Experiment,
     results: ExperimentResults,
-    directory: PathBuf,
+    files: ResultFiles,
     wall: Duration,
 }
 
 impl MergedExperiment {
     /// Rebuilds the experiment that `merge` describes, with a directory in `store`. The experiment
     /// has no cells to run, and serves only to report the merged results.
-    fn new(merge: Merge<ExperimentShard>, store: &Path) -> MergedExperiment {
+    fn new(merge: Merge<ExperimentShard>, store: &Path) -> Result<MergedExperiment> {
         let shard = merge.results;
         // Use only the last component of the name. It comes from a downloaded file, and must not
         // lead out of the store.
         let directory_name = Path::new(&merge.name).file_name().unwrap_or_default();
-        MergedExperiment {
-            directory: store.join("lab").join(directory_name),
+        Ok(MergedExperiment {
+            files: ResultFiles::new(&store.join("lab").join(directory_name), "--store")?,
             experiment: Experiment {
                 name: safe(&merge.name),
                 title: shard.title,
@@ -186,24 +186,30 @@ impl MergedExperiment {
                 cells: shard.results.into_values().collect(),
                 thresholds: Vec::new(),
                 has_unfinished_search: false,
+                is_shard: false,
                 shard_problems: merge.problems,
             },
             wall: merge.wall,
-        }
+        })
     }
 
     /// Adds the results to the experiment's `cells.jsonl`, as a run without shards would.
     fn store_cells(&self) -> Result<()> {
-        let mut store = ResultStore::<CellResult>::open(&self.directory).map_err(usage_error)?;
+        let mut store =
+            ResultStore::<CellResult>::open(&self.files.directory).map_err(usage_error)?;
         // Store nothing unless the results are complete. Otherwise the file would not end up in the
         // same order as after a run without shards.
         if !self.results.shard_problems.is_empty() {
             return Ok(());
         }
-        for result in &self.results.cells {
-            if store.get(&result.key).is_none() {
-                store.append(result)?;
-            }
+
+        let mut new_results: Vec<&CellResult> = self.results.cells.iter().collect();
+        new_results.retain(|result| store.get(&result.key).is_none());
+        if !new_results.is_empty() {
+            self.files.keep_outdated(&store)?;
+        }
+        for result in new_results {
+            store.append(result)?;
         }
         Ok(())
     }
@@ -213,7 +219,7 @@ impl MergedExperiment {
             &self.experiment,
             &self.results,
             &ExperimentFlags::default(),
-            &self.directory,
+            &self.files,
         )
     }
 
@@ -249,7 +255,7 @@ impl MergedExperiment {
             "exit_status": status,
             "verdict": verdict,
             "shard_problems": self.results.shard_problems,
-            "directory": self.directory.to_string_lossy(),
+            "directory": self.files.directory.to_string_lossy(),
         })
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Results are keyed by their inputs. Repeating an interrupted command therefore resumes it, and
 //! editing an experiment reruns only the cells that changed. A truncated last line is discarded.
+//! Results of an older [version](VERSION) stay in the file, but are not reused.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -53,7 +54,16 @@ const RESULT_PREFIX: &[u8] = b"{\"version\":";
 #[derive(Debug)]
 pub struct ResultStore<R> {
     file: File,
+    contents: Contents<R>,
+}
+
+/// What a file had when it was opened.
+#[derive(Debug)]
+struct Contents<R> {
+    /// The last result for each key.
     results: BTreeMap<String, R>,
+    /// The newest version among the results that are too old to be reused.
+    outdated_version: Option<u32>,
 }
 
 impl<R: Record> ResultStore<R> {
@@ -72,7 +82,7 @@ impl<R: Record> ResultStore<R> {
             io::Error::new(error.kind(), message)
         })?;
 
-        let results = parse(&path, &text)?;
+        let contents = parse(&path, &text)?;
 
         // Discard the line that an interrupted run left incomplete.
         let complete_len = complete_lines_len(&text);
@@ -80,13 +90,35 @@ impl<R: Record> ResultStore<R> {
             file.set_len(complete_len as u64)?;
             file.seek(SeekFrom::End(0))?;
         }
-        Ok(ResultStore { file, results })
+        Ok(ResultStore { file, contents })
     }
 
     /// Returns the result for `key`, if it existed when the store was opened.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&R> {
-        self.results.get(key)
+        self.contents.results.get(key)
+    }
+
+    /// Returns `true` if the store had no reusable result when it was opened.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.contents.results.is_empty()
+    }
+
+    /// Returns the newest version among the results that are too old to be reused.
+    #[must_use]
+    pub fn outdated_version(&self) -> Option<u32> {
+        self.contents.outdated_version
+    }
+
+    /// Discards all results.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be truncated.
+    pub fn clear(&mut self) -> io::Result<()> {
+        self.contents.results.clear();
+        self.contents.outdated_version = None;
+        self.file.set_len(0)
     }
 
     /// Appends a result. When the file is next read, it supersedes any earlier one with its key.
@@ -120,8 +152,7 @@ fn complete_lines_len(text: &[u8]) -> usize {
         .map_or(0, |index| index + 1)
 }
 
-/// Parses a result file and returns the last result for each key.
-fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<BTreeMap<String, R>> {
+fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<Contents<R>> {
     // An incomplete last line is ignored only if it looks like the start of a result. Otherwise the
     // file may belong to another program and must not be truncated.
     let (complete, rest) = text.split_at(complete_lines_len(text));
@@ -129,6 +160,7 @@ fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<BTreeMap<String, R>>
     let lines = if is_partial_result { complete } else { text };
 
     let mut results = BTreeMap::new();
+    let mut outdated_version = None;
     for (number, line) in (1..).zip(lines.split(|&byte| byte == b'\n')) {
         if line.is_empty() {
             continue;
@@ -139,12 +171,24 @@ fn parse<R: Record>(path: &Path, text: &[u8]) -> io::Result<BTreeMap<String, R>>
                 path.display()
             ))
         })?;
-        // A line of an older format version yields no result, because it cannot be reused.
-        if let Some(result) = parsed {
-            results.insert(result.key().to_owned(), result);
+        match parsed {
+            Line::Current(result) => {
+                results.insert(result.key().to_owned(), result);
+            }
+            Line::Outdated(version) => outdated_version = outdated_version.max(Some(version)),
         }
     }
-    Ok(results)
+    Ok(Contents {
+        results,
+        outdated_version,
+    })
+}
+
+/// One line of a result file.
+enum Line<R> {
+    Current(R),
+    /// A result of this older version.
+    Outdated(u32),
 }
 
 /// A problem with one line of a result file.
@@ -156,13 +200,12 @@ enum LineError {
     NewerVersion(u32),
 }
 
-/// Parses one result. Returns `None` if it has an older version, which cannot be reused.
-fn parse_line<R: Record>(line: &[u8]) -> Result<Option<R>, LineError> {
+fn parse_line<R: Record>(line: &[u8]) -> Result<Line<R>, LineError> {
     // Read the version first, because other versions may have different fields.
     let Versioned { version } = serde_json::from_slice(line)?;
     match version.cmp(&VERSION) {
-        Ordering::Less => Ok(None),
-        Ordering::Equal => Ok(Some(serde_json::from_slice(line)?)),
+        Ordering::Less => Ok(Line::Outdated(version)),
+        Ordering::Equal => Ok(Line::Current(serde_json::from_slice(line)?)),
         Ordering::Greater => Err(LineError::NewerVersion(version)),
     }
 }

@@ -24,6 +24,8 @@ pub enum OutputKind {
     Thresholds,
     /// The lab's `settings.csv`.
     Settings,
+    /// An empty file, whose name says something about its directory.
+    Marker,
 }
 
 impl OutputKind {
@@ -47,6 +49,7 @@ impl OutputKind {
             OutputKind::Metrics => has_columns(start, &["no-effect", "metric", "value", "cut-off"]),
             OutputKind::Thresholds => has_columns(start, &["no-effect", "parameter", "falling"]),
             OutputKind::Settings => has_columns(start, &["setting", "enough", "still-spreading"]),
+            OutputKind::Marker => start.is_empty(),
         }
     }
 }
@@ -63,6 +66,7 @@ impl fmt::Display for OutputKind {
             OutputKind::Metrics => "a table of metrics",
             OutputKind::Thresholds => "a table of thresholds",
             OutputKind::Settings => "a table of settings",
+            OutputKind::Marker => "a marker",
         })
     }
 }

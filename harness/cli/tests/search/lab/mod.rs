@@ -3,6 +3,7 @@
 
 mod agreement;
 mod recomputed;
+mod unfinished;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -2,8 +2,8 @@
 //! terminal. There is one result for each cell, which is a combination of the experiment's
 //! settings, and one for each search for a threshold.
 
-use std::fs::File;
-use std::io::BufWriter;
+mod files;
+
 use std::path::Path;
 
 use anyhow::Result;
@@ -14,12 +14,14 @@ use swelkie_lab::estimate::Agreement;
 use swelkie_lab::experiment::{Experiment, conclusion, html, table};
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
+use swelkie_protocol::text::counted;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
 use swelkie_report::summary::{SummaryWriter, safe};
 
 use super::ExperimentFlags;
 use crate::print;
 use crate::terminal::{self, DEFAULT_WIDTH};
+pub(super) use files::ResultFiles;
 
 /// The results of an experiment.
 pub(crate) struct ExperimentResults {
@@ -28,6 +30,8 @@ pub(crate) struct ExperimentResults {
     /// `true` if the last search was interrupted. The last of `thresholds` then has only the range
     /// that the search had narrowed down so far.
     pub has_unfinished_search: bool,
+    /// `true` if these are the results of a single shard.
+    pub is_shard: bool,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: Vec<ShardProblem>,
 }
@@ -65,19 +69,43 @@ impl ExperimentResults {
 
     /// Returns `true` if an interrupt or a missing shard has left out some results.
     fn is_partial(&self, experiment: &Experiment) -> bool {
-        self.finished_tasks() < experiment.cells.len() + experiment.searches.len()
-            || !self.shard_problems.is_empty()
+        self.finished_tasks() < task_count(experiment) || !self.shard_problems.is_empty()
+    }
+
+    /// Returns `true` if the results must not be written, because they would replace finished ones.
+    fn would_spoil(&self, experiment: &Experiment, files: &ResultFiles) -> bool {
+        self.is_partial(experiment) && files.are_finished()
     }
 
     /// Returns the answer of the experiment, sentence by sentence.
     fn conclusion(&self, experiment: &Experiment) -> Vec<String> {
-        // A built-in experiment comes with a written conclusion. Use it only if the results are
-        // complete and agree with their expected values, because they might otherwise contradict
-        // it.
+        // Conclude nothing from a part of the results. The best strategy may be among the others.
+        if !self.shard_problems.is_empty() {
+            return vec![
+                "There is no conclusion, because the results of some shards are missing."
+                    .to_owned(),
+            ];
+        }
+        if self.is_partial(experiment) {
+            let mut sentences = vec![format!(
+                "The experiment did not finish, so there is no conclusion. It has {} of {}.",
+                self.finished_tasks(),
+                counted(task_count(experiment) as u64, "result", "results")
+            )];
+            if self.has_unfinished_search {
+                sentences.push("The last row shows only how far its search had come.".to_owned());
+            }
+            return sentences;
+        }
+        if self.is_shard {
+            return vec!["This is one shard. Merge all shards to get a conclusion.".to_owned()];
+        }
+
+        // A built-in experiment comes with a written conclusion. Use it only if the results agree
+        // with their expected values, because they might otherwise contradict it.
         let (status, _) = self.verdict();
         if let Some(written) = &experiment.conclusion
             && status == ExitStatus::Success
-            && !self.is_partial(experiment)
         {
             return vec![written.trim().to_owned()];
         }
@@ -99,6 +127,12 @@ impl ExperimentResults {
         }
         counts
     }
+}
+
+/// Returns the number of tasks. A task is either a cell, which is one combination of an
+/// experiment's settings, or a threshold search.
+pub(super) fn task_count(experiment: &Experiment) -> usize {
+    experiment.cells.len() + experiment.searches.len()
 }
 
 /// The number of results with each kind of [`Agreement`].
@@ -143,20 +177,20 @@ pub(crate) fn report_results(
     experiment: &Experiment,
     results: &ExperimentResults,
     flags: &ExperimentFlags,
-    directory: &Path,
+    files: &ResultFiles,
 ) -> Result<ExitStatus> {
-    write_csv(results, directory)?;
+    write_csv(experiment, results, files)?;
 
     let (status, verdict) = results.verdict();
     if !flags.quiet {
-        print(&format_summary(experiment, results, directory))?;
+        print(&format_summary(experiment, results, files))?;
     } else if status != ExitStatus::Success {
         // A problem is reported even with `--quiet`.
         print(&format!("{}: {verdict}\n", experiment.name))?;
     }
 
     // Save the page last. Rendering it can be slow, and a second Ctrl-C ends the process at once.
-    save_page(experiment, results, directory)?;
+    save_page(experiment, results, files)?;
     Ok(status)
 }
 
@@ -164,7 +198,7 @@ pub(crate) fn report_results(
 fn format_summary(
     experiment: &Experiment,
     results: &ExperimentResults,
-    directory: &Path,
+    files: &ResultFiles,
 ) -> String {
     let ExperimentResults {
         cells, thresholds, ..
@@ -178,7 +212,9 @@ fn format_summary(
     for sentence in results.conclusion(experiment) {
         out.wrapped(&safe(&sentence), 0);
     }
-    if let Some(note) = conclusion::authors_note(experiment) {
+    if let Some(note) = conclusion::authors_note(experiment)
+        && !results.is_partial(experiment)
+    {
         out.wrapped(&safe(&note), 2);
     }
 
@@ -201,8 +237,14 @@ fn format_summary(
             out.wrapped(&safe(&line), 4);
         }
     }
-    if results.has_page() {
-        write_page_path(&mut out, directory);
+    if results.would_spoil(experiment, files) {
+        let directory = files.directory.display();
+        let line = format!(
+            "The report and the CSV files in {directory} are still those of an earlier run."
+        );
+        out.wrapped(&safe(&line), 2);
+    } else if results.has_page() {
+        write_page_path(&mut out, &files.directory);
     }
     out.into_text()
 }
@@ -231,34 +273,47 @@ pub(super) fn write_page_path(out: &mut SummaryWriter, directory: &Path) {
     out.line(&format!("Charts and details: {}", page.display()));
 }
 
-/// Writes the CSV files and the HTML report. A file that would have no results is not written.
+/// Writes the CSV files and the HTML report. A file that would have no results is not written, and
+/// the results of an unfinished run replace no finished ones.
 pub(super) fn write_files(
     experiment: &Experiment,
     results: &ExperimentResults,
-    directory: &Path,
+    files: &ResultFiles,
 ) -> Result<()> {
-    write_csv(results, directory)?;
-    save_page(experiment, results, directory)
+    write_csv(experiment, results, files)?;
+    save_page(experiment, results, files)
 }
 
-fn write_csv(results: &ExperimentResults, directory: &Path) -> Result<()> {
-    let ExperimentResults {
-        cells, thresholds, ..
-    } = results;
-    if !cells.is_empty() {
-        let file = File::create(directory.join("metrics.csv"))?;
-        table::metrics_csv(cells, BufWriter::new(file))?;
+fn write_csv(
+    experiment: &Experiment,
+    results: &ExperimentResults,
+    files: &ResultFiles,
+) -> Result<()> {
+    if !results.has_page() || results.would_spoil(experiment, files) {
+        return Ok(());
     }
-    if !thresholds.is_empty() {
-        let file = File::create(directory.join("thresholds.csv"))?;
-        table::thresholds_csv(thresholds, BufWriter::new(file))?;
+    files.mark(!results.is_partial(experiment))?;
+
+    if !results.cells.is_empty() {
+        let mut csv = Vec::new();
+        table::metrics_csv(&results.cells, &mut csv)?;
+        files.metrics.write(csv)?;
+    }
+    if !results.thresholds.is_empty() {
+        let mut csv = Vec::new();
+        table::thresholds_csv(&results.thresholds, &mut csv)?;
+        files.thresholds.write(csv)?;
     }
     Ok(())
 }
 
-fn save_page(experiment: &Experiment, results: &ExperimentResults, directory: &Path) -> Result<()> {
-    if results.has_page() {
-        page(experiment, results).save(directory)?;
+fn save_page(
+    experiment: &Experiment,
+    results: &ExperimentResults,
+    files: &ResultFiles,
+) -> Result<()> {
+    if results.has_page() && !results.would_spoil(experiment, files) {
+        page(experiment, results).save(&files.directory)?;
     }
     Ok(())
 }
@@ -279,12 +334,18 @@ fn page(experiment: &Experiment, results: &ExperimentResults) -> Page {
         facts.push(Fact::new("check", verdict));
     }
 
+    // The author's note is a conclusion too.
+    let mut shown = experiment.clone();
+    if results.is_partial(experiment) {
+        shown.note = None;
+    }
+
     Page {
         kind: PageKind::Experiment,
         badge,
         subject: experiment.title.clone(),
         headline: results.conclusion(experiment).join(" "),
         facts,
-        body: html::render(experiment, &results.cells, &results.thresholds),
+        body: html::render(&shown, &results.cells, &results.thresholds),
     }
 }
