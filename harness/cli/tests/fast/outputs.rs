@@ -1,8 +1,12 @@
 //! Output files, which replace nothing but an empty file or an earlier output of their kind.
 
 use std::fs;
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::project::Project;
+use crate::common::{command, eventually, split_words, text};
 
 const TEST: &str = "test -w echo --builtin echo --sim --time-limit 1 --seed 1";
 const COMPARE: &str =
@@ -87,6 +91,33 @@ fn report_keeps_a_page_of_the_user_in_the_run() {
     project.write("store/latest/report.html", "my notes");
     assert_eq!(project.run("report").status, 254);
     assert_eq!(project.read("store/latest/report.html"), "my notes");
+}
+
+#[test]
+fn interrupted_comparison_keeps_the_earlier_table() {
+    let project = Project::new();
+    project.run(&format!("{COMPARE} --no-store --csv table.csv"));
+    let table = project.read("table.csv");
+
+    let line = "compare --builtin flood --live --node-count 2 --time-limit 600 --csv table.csv";
+    let mut compare = command(project.root(), &split_words(line));
+    let child = compare
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    eventually("a run has started", || {
+        project.path("store/latest").exists()
+    });
+    assert_eq!(project.read("table.csv"), table);
+
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert!(
+        text(&output.stderr).contains("the earlier comparison"),
+        "{output:?}"
+    );
+    assert_eq!(project.read("table.csv"), table);
 }
 
 #[test]
