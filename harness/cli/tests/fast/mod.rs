@@ -15,6 +15,7 @@ mod maelstrom;
 mod new;
 mod outputs;
 mod propagation;
+mod releases;
 mod reports;
 mod requested;
 mod schedules;

@@ -1,0 +1,241 @@
+//! What earlier releases have stored, which must open whole in every later one.
+//!
+//! The script `releases/record` has made the directories beside it. If a test here fails, change the
+//! code that reads the files, and never the files.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+use swelkie_store::archive::{self, Archive};
+
+use crate::common::project::Project;
+
+/// Returns a copy of the project that each release has left behind.
+pub(super) fn projects() -> Vec<Project> {
+    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
+    let mut projects = Vec::new();
+    for release in entries(&releases).iter().filter(|path| path.is_dir()) {
+        let project = Project::new();
+        let mut copy = Command::new("cp");
+        copy.arg("-RP").arg(release.join(".")).arg(project.root());
+        assert!(copy.status().unwrap().success());
+        projects.push(project);
+    }
+    assert!(!projects.is_empty());
+    projects
+}
+
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).unwrap();
+    entries.map(|entry| entry.unwrap().path()).collect()
+}
+
+/// Returns the name and the stored results of each run.
+pub(super) fn runs(project: &Project) -> Vec<(String, Value)> {
+    let names = archive::names(&project.path("store")).unwrap();
+    assert!(names.len() >= 8, "{names:?}");
+    let with_results = |name| {
+        let results = read_json(project, &format!("store/{name}/results.json"));
+        (name, results)
+    };
+    names.into_iter().map(with_results).collect()
+}
+
+fn read_json(project: &Project, path: &str) -> Value {
+    serde_json::from_str(&project.read(path)).unwrap()
+}
+
+/// Asserts that `new` has everything that `old` has. It may have further keys.
+#[track_caller]
+fn assert_includes(new: &Value, old: &Value, path: &str) {
+    match old {
+        Value::Object(fields) => {
+            for (key, value) in fields {
+                assert_includes(&new[key], value, &format!("{path}.{key}"));
+            }
+        }
+        Value::Array(items) => {
+            assert_eq!(new.as_array().map(Vec::len), Some(items.len()), "{path}");
+            for (index, item) in items.iter().enumerate() {
+                assert_includes(&new[index], item, &format!("{path}[{index}]"));
+            }
+        }
+        // Parsing may change the last digit of a fraction.
+        Value::Number(number) if number.is_f64() => {
+            let expected = number.as_f64().unwrap();
+            let is_close = |found: f64| (found - expected).abs() <= expected.abs() * 1e-12;
+            assert!(new.as_f64().is_some_and(is_close), "{path}: {new} != {old}");
+        }
+        _ => assert_eq!(new, old, "{path}"),
+    }
+}
+
+#[test]
+fn results_of_runs_lose_nothing() {
+    for project in projects() {
+        for (name, mut stored) in runs(&project) {
+            let report = Archive::open(&project.path("store").join(&name))
+                .unwrap()
+                .report;
+            let read = serde_json::from_str(&report.to_json().unwrap()).unwrap();
+
+            // The run has moved since.
+            stored["run"]
+                .as_object_mut()
+                .unwrap()
+                .retain(|key, _| key != "directory" && key != "report");
+            assert_includes(&read, &stored, &name);
+        }
+    }
+}
+
+#[test]
+fn show_has_the_verdict_and_every_record() {
+    for project in projects() {
+        let list = project.run("show --list");
+        for (name, stored) in runs(&project) {
+            assert!(list.stdout.contains(&name), "{name}: {list}");
+
+            let summary = project.run(&format!("show {name}"));
+            let validity = stored["validity"].as_str().unwrap();
+            assert!(
+                summary.stdout.to_lowercase().starts_with(validity),
+                "{summary}"
+            );
+
+            let timeline = project.run(&format!("show {name} --timeline --all --json"));
+            assert_eq!(timeline.stderr, "", "{name}");
+            let timeline = timeline.json();
+            let shown = |kind| {
+                let events = timeline.as_array().unwrap().iter();
+                events.filter(|event| event["event"] == kind).count()
+            };
+            let journal = project.read(&format!("store/{name}/messages.jsonl"));
+            let sent = journal.matches(r#""event":"send""#).count();
+            assert_eq!(shown("message"), sent, "{name}: {timeline}");
+            let events = project.read(&format!("store/{name}/events.jsonl"));
+            let logged = events.matches(r#""event":"log""#).count();
+            assert_eq!(shown("log"), logged, "{name}: {timeline}");
+        }
+    }
+}
+
+#[test]
+fn report_omits_nothing() {
+    for project in projects() {
+        for (name, _) in runs(&project) {
+            let run = project.run(&format!("report {name}"));
+            assert_eq!((run.status, &*run.stderr), (0, ""), "{name}");
+
+            let journal = project.read(&format!("store/{name}/messages.jsonl"));
+            let sent = journal.matches(r#""event":"send""#).count();
+            assert!(run.stdout.contains(&format!(" {sent} messages")), "{run}");
+        }
+
+        for directory in ["store/suite/ci-1", "store/lab/cells"] {
+            let page = project.run(&format!("report {directory}"));
+            assert_eq!(page.stdout, format!("{directory}/report.html\n"), "{page}");
+        }
+    }
+}
+
+#[test]
+fn shards_merge_as_they_did() {
+    for project in projects() {
+        for kind in ["suite", "hunt", "lab"] {
+            let merged = project.run(&format!("merge shards/{kind} --store merged --json"));
+            let mut expected = read_json(&project, &format!("merged-{kind}.json"));
+            // This names the release that has merged the shards.
+            expected.as_object_mut().unwrap().remove("run");
+            assert_includes(&merged.json(), &expected, kind);
+        }
+        assert_eq!(
+            project.read("merged/lab/cells/cells.jsonl").lines().count(),
+            project.read("store/lab/cells/cells.jsonl").lines().count()
+        );
+    }
+}
+
+#[test]
+fn regression_tests_still_find_their_bugs() {
+    for project in projects() {
+        let shrunk = runs(&project)
+            .into_iter()
+            .map(|(name, _)| format!("store/{name}/regression.toml"));
+        let of_shrink = shrunk
+            .into_iter()
+            .find(|path| project.path(path).exists())
+            .unwrap();
+        let of_hunt = "shards/hunt/hunt/7-1/1-mismatch.toml";
+
+        for (file, anomaly) in [(&*of_shrink, "lost"), (of_hunt, "mismatch")] {
+            let run = project.run(&format!("suite {file} --no-store --json"));
+            assert_eq!(run.status, 1, "{run}");
+            assert_eq!(
+                run.json()["tests"][0]["anomalies"][0]["kind"],
+                anomaly,
+                "{run}"
+            );
+        }
+    }
+}
+
+#[test]
+fn earlier_outputs_can_be_replaced() {
+    for project in projects() {
+        for (command, status) in [
+            ("suite ci.toml --no-store --junit junit.xml", 1),
+            (
+                "compare --builtin hub --node-count 2 --time-limit 1 --no-store --csv compare.csv",
+                0,
+            ),
+            ("report store/latest --out store/suite/ci-1/report.html", 0),
+            ("lab cells.toml --shard 1/2 --out shards/lab", 0),
+        ] {
+            let run = project.run(command);
+            assert_eq!(run.status, status, "{command}: {run}");
+        }
+    }
+}
+
+#[test]
+fn lab_reuses_its_results() {
+    for project in projects() {
+        for (name, raw, table) in [
+            ("cells", "cells.jsonl", "metrics.csv"),
+            ("search", "thresholds.jsonl", "thresholds.csv"),
+        ] {
+            let read = |file| project.read(&format!("store/lab/{name}/{file}"));
+            let before = [read(raw), read(table)];
+
+            let run = project.run(&format!("lab {name}.toml -q"));
+            assert_eq!((run.status, &*run.stderr), (0, ""));
+            assert_eq!([read(raw), read(table)], before);
+        }
+    }
+}
+
+#[test]
+fn lab_keeps_results_that_it_cannot_reuse() {
+    let project = projects().remove(0);
+    let read = |file| project.read(&format!("store/lab/cells/{file}"));
+    let current = format!(r#"{{"version":{},"#, swelkie_lab::result::VERSION);
+    let outdated = read("cells.jsonl").replace(&current, r#"{"version":15,"#);
+    project.write("store/lab/cells/cells.jsonl", &outdated);
+    let derived = [read("report.html"), read("metrics.csv")];
+
+    let run = project.run("lab cells.toml -q --seed 9");
+    assert_eq!(run.status, 0, "{run}");
+    assert_eq!(run.stderr.lines().count(), 1, "{run}");
+    assert!(run.stderr.contains("kept but not reused"), "{run}");
+
+    let cells = read("cells.jsonl");
+    assert_eq!(cells.strip_prefix(&outdated).unwrap().lines().count(), 2);
+    assert_eq!([read("report-v15.html"), read("metrics-v15.csv")], derived);
+    assert_ne!(read("metrics.csv"), derived[1]);
+
+    // There is nothing to say once the experiment has current results.
+    assert_eq!(project.run("lab cells.toml -q --seed 9").stderr, "");
+}
