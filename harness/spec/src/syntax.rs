@@ -13,7 +13,9 @@ use swelkie_engine::Rate;
 use swelkie_faults::{FaultKind, ScheduleSpec};
 use swelkie_network::Latency;
 use swelkie_protocol::text::alternatives;
-use swelkie_protocol::units::{Unit, exact_duration, exact_fraction, parse_fraction, parse_size};
+use swelkie_protocol::units::{
+    Unit, exact_duration, exact_fraction, parse_failure_share, parse_size,
+};
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 use swelkie_workloads::topology;
 
@@ -246,7 +248,7 @@ pub(crate) const SIZE: Scalar<u64> =
     Scalar::new(|text| Ok(parse_size(utf8(text)?)?), write_size).checked(parse::check_size);
 
 pub(crate) const FRACTION: Scalar<f64> = Scalar::new(
-    |text| Ok(parse_fraction(utf8(text)?, true)?),
+    |text| Ok(parse_failure_share(utf8(text)?)?),
     |&fraction| Written::display(&exact_fraction(fraction)),
 )
 .checked(|&fraction| parse::check_fraction(fraction));

@@ -10,7 +10,7 @@ use swelkie_nodes::registry::{NodeEntry, SpecError, assignments};
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::text::list;
 use swelkie_protocol::units::{
-    Unit, UnitError, exact_duration, parse_duration, parse_fraction, parse_rate, parse_size,
+    Unit, UnitError, exact_duration, parse_duration, parse_failure_share, parse_rate, parse_size,
 };
 use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::{self, Shape, Topology};
@@ -271,7 +271,7 @@ impl<'a> CellParser<'a> {
     }
 
     fn fraction(&self, key: &str) -> Result<f64, Diagnostic> {
-        let fraction = self.quantity(key, |text| parse_fraction(text, true))?;
+        let fraction = self.quantity(key, parse_failure_share)?;
         Ok(fraction.unwrap_or(0.0))
     }
 

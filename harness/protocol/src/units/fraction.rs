@@ -5,6 +5,9 @@ use super::error::{UnitError, invalid_quantity};
 
 pub(super) const FRACTION: &str = r#"a percentage such as "25%", from "0%" to "100%""#;
 
+/// The two things that a person can mean by a bare 1.
+const READINGS_OF_ONE: &str = r#""1%" or "100%""#;
+
 /// Parses a percentage, which may exceed 100%. `99.9%` gives exactly 0.999, unlike `99.9 / 100.0`.
 #[must_use]
 pub fn parse_percent(text: &str) -> Option<f64> {
@@ -40,11 +43,27 @@ pub fn parse_fraction(text: &str, allow_bare: bool) -> Result<f64, UnitError> {
 
     // 0.25 was probably meant as a fraction, and 25 as a percentage.
     let suggestion = match value {
+        1.0 => Some(READINGS_OF_ONE.to_owned()),
         ..=1.0 => Some(format!("\"{}%\"", shift(number, 2))),
         ..=100.0 => Some(format!("\"{number}%\"")),
         _ => None,
     };
     Err(error(format!("{text:?} lacks a percent sign"), suggestion))
+}
+
+/// Parses the share of messages or nodes that fail, such as `5%` or `0.05`.
+///
+/// Unlike [`parse_fraction`], this function refuses a bare 1. Total failure is rarely wanted, so
+/// that is more likely 1% without its sign than the fraction for 100%.
+///
+/// # Errors
+/// Returns an error if the text is malformed, out of range, or a bare 1.
+pub fn parse_failure_share(text: &str) -> Result<f64, UnitError> {
+    let share = parse_fraction(text, true)?;
+    if share == 1.0 {
+        return parse_fraction(text, false);
+    }
+    Ok(share)
 }
 
 fn error(problem: String, suggestion: Option<String>) -> UnitError {

@@ -105,7 +105,7 @@ fn fractions_require_a_percent_sign() {
         ("25", false, Some("\"25%\"")),
         ("25", true, Some("\"25%\"")),
         ("0.25", false, Some("\"25%\"")),
-        ("1", false, Some("\"100%\"")),
+        ("1", false, Some("\"1%\" or \"100%\"")),
         ("250", false, None),
         ("101%", false, None),
         ("25 percent", false, None),
