@@ -33,6 +33,9 @@ pub(crate) fn format_plan(plan: &Plan) -> String {
         out.fact("labels", &labels.to_string());
     }
     out.fact("latency", &plan.latency().to_string());
+    for condition in plan.link_conditions() {
+        out.fact("network", &safe(condition));
+    }
     out.fact("seed", &spec.seed().0.to_string());
     write_topology(&mut out, plan, &nodes);
     for warning in plan.warnings() {

@@ -174,6 +174,13 @@ impl Plan {
         self.resolved.latency()
     }
 
+    /// Iterates over the descriptions of the conditions that last for the whole run, such as
+    /// `loss 1% between nodes`.
+    pub fn link_conditions(&self) -> impl Iterator<Item = &str> {
+        let permanent = &self.resolved.faults.plan.network.permanent;
+        permanent.iter().map(|fault| fault.summary.as_str())
+    }
+
     /// Returns `true` if links keep their order. A fault schedule can override the specification.
     #[must_use]
     pub fn is_fifo(&self) -> bool {
