@@ -147,8 +147,8 @@ pub(crate) struct Nemesis {
     /// The first activation of each fault, whether or not it has happened, then all later ones.
     activations: Vec<Activation>,
     steps: BTreeSet<(Time, Step)>,
-    /// The names of the faults that an `after` refers to.
-    awaited_faults: BTreeSet<String>,
+    /// The indices of the faults that have yet to be armed, by the name in their `after`.
+    successors: BTreeMap<Option<String>, Vec<usize>>,
     watches: Vec<Watch>,
     interests: Interests,
     senders: Senders,
@@ -193,10 +193,11 @@ impl Nemesis {
             .enumerate()
             .map(|(index, fault)| Activation::new(index, fault))
             .collect();
-        let awaited_faults = faults
-            .iter()
-            .filter_map(|fault| fault.reactive.after.clone())
-            .collect();
+        let mut successors: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        for (index, fault) in faults.iter().enumerate() {
+            let after = fault.reactive.after.clone();
+            successors.entry(after).or_default().push(index);
+        }
         let senders = Senders::new(schedule, cluster.nodes.len());
 
         Nemesis {
@@ -205,7 +206,7 @@ impl Nemesis {
             states: vec![FaultState::default(); faults.len()],
             activations,
             steps: BTreeSet::new(),
-            awaited_faults,
+            successors,
             watches: Vec::new(),
             interests: Interests::new(schedule, senders.has_groups()),
             senders,
@@ -312,10 +313,11 @@ impl Nemesis {
     /// Schedules the faults whose `after` names `predecessor` to be armed, with times that count
     /// from `origin`. A `predecessor` of `None` selects the faults without an `after`.
     fn queue_successors(&mut self, origin: Time, predecessor: Option<usize>) {
-        let name = predecessor.map(|index| &self.schedule.faults[index].name);
-        for (index, fault) in self.schedule.faults.iter().enumerate() {
-            if fault.reactive.after.as_ref() == name && origin + fault.at < self.time_limit {
-                self.steps.insert((origin + fault.at, Step::Arm(index)));
+        let name = predecessor.map(|index| self.schedule.faults[index].name.clone());
+        for index in self.successors.remove(&name).unwrap_or_default() {
+            let due = origin + self.schedule.faults[index].at;
+            if due < self.time_limit {
+                self.steps.insert((due, Step::Arm(index)));
             }
         }
     }
@@ -393,9 +395,7 @@ impl Nemesis {
         self.states[index].ended += 1;
 
         let fault = &self.schedule.faults[index];
-        if self.states[index].ended == fault.reactive.times()
-            && self.awaited_faults.contains(&fault.name)
-        {
+        if self.states[index].ended == fault.reactive.times() {
             self.queue_successors(due, Some(index));
         }
     }

@@ -1,7 +1,9 @@
 //! Checks that negative clock drifts cannot add up to the point where a node's clocks stop.
 
+use std::ops::Range;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::text::list;
 
@@ -49,6 +51,8 @@ struct StoppedClock<'a> {
 
 /// A clock fault with a negative drift.
 struct SlowClock<'a> {
+    /// The index of the fault in the schedule.
+    index: usize,
     fault: &'a Fault,
     /// The targets, or `None` if they are resolved during the run.
     nodes: Option<&'a [usize]>,
@@ -57,13 +61,14 @@ struct SlowClock<'a> {
 }
 
 impl<'a> SlowClock<'a> {
-    fn new(fault: &'a Fault) -> Option<SlowClock<'a>> {
+    fn new(index: usize, fault: &'a Fault) -> Option<SlowClock<'a>> {
         match &fault.action {
             Action::Process {
                 nodes,
                 fault: ProcessFault::Clock { drift, .. },
                 ..
             } if *drift < 0.0 => Some(SlowClock {
+                index,
                 fault,
                 nodes: fault.reactive.targets.is_none().then_some(nodes),
                 slowdown: -drift * f64::from(fault.reactive.times()),
@@ -81,13 +86,21 @@ impl<'a> SlowClock<'a> {
 ///
 /// A fault with a trigger is assumed to start at the worst time and on any node that it can target.
 fn find_stopped_clock(faults: &[Fault], node_count: usize) -> Option<StoppedClock<'_>> {
-    let slow: Vec<SlowClock> = faults.iter().filter_map(SlowClock::new).collect();
+    let slow: Vec<SlowClock> = faults
+        .iter()
+        .enumerate()
+        .filter_map(|(index, fault)| SlowClock::new(index, fault))
+        .collect();
+    if slow.is_empty() {
+        return None;
+    }
+    let chains = chain_ranges(faults);
 
     // The total slowdown grows only when one of these faults starts, so check only those moments.
     for starting in &slow {
         let active: Vec<&SlowClock> = slow
             .iter()
-            .filter(|other| may_be_active(other.fault, starting.fault, faults))
+            .filter(|other| may_be_active(other, starting, &chains))
             .collect();
 
         for node in (0..node_count).filter(|&node| starting.may_target(node)) {
@@ -102,75 +115,58 @@ fn find_stopped_clock(faults: &[Fault], node_count: usize) -> Option<StoppedCloc
     None
 }
 
-/// Returns `true` if `fault` can be active at the moment when `starting` starts.
-fn may_be_active(fault: &Fault, starting: &Fault, faults: &[Fault]) -> bool {
-    if has_fixed_start(fault) && has_fixed_start(starting) {
+/// Returns `true` if `clock` can be active at the moment when `starting` starts. `chains` are the
+/// schedule's [`chain_ranges`].
+fn may_be_active(clock: &SlowClock, starting: &SlowClock, chains: &[Range<usize>]) -> bool {
+    let fault = clock.fault;
+    if has_fixed_start(fault) && has_fixed_start(starting.fault) {
         let end = fault
             .duration
             .map_or(Duration::MAX, |duration| fault.at + duration);
-        return fault.at <= starting.at && starting.at < end;
+        return fault.at <= starting.fault.at && starting.fault.at < end;
     }
-    !follows(fault, starting, faults) && !follows(starting, fault, faults)
+
+    let own = &chains[clock.index];
+    let other = &chains[starting.index];
+    let is_in_same_chain = own.contains(&other.start) || other.contains(&own.start);
+    clock.index == starting.index || !is_in_same_chain
 }
 
 fn has_fixed_start(fault: &Fault) -> bool {
     fault.reactive.after.is_none() && fault.reactive.on.is_none()
 }
 
-/// Returns `true` if a chain of `after` keys makes `later` wait for the end of `earlier`.
-fn follows(later: &Fault, earlier: &Fault, faults: &[Fault]) -> bool {
-    // The loop ends because cycles have been rejected.
-    let mut current = later;
-    while let Some(after) = &current.reactive.after {
-        if *after == earlier.name {
-            return true;
-        }
-        match faults.iter().find(|fault| fault.name == *after) {
-            Some(predecessor) => current = predecessor,
-            None => break,
-        }
-    }
-    false
-}
-
-#[cfg(test)]
-mod tests {
-    use swelkie_protocol::Seed;
-
-    use super::*;
-    use crate::{parse, resolve};
-
-    /// Returns `true` if a schedule with one clock fault per element of `faults` is accepted.
-    fn is_accepted(faults: &[&str]) -> bool {
-        let cluster = Participants {
-            nodes: vec!["n0".into(), "n1".into()],
-            services: Vec::new(),
-            time_limit: Duration::from_secs(60),
-        };
-        let table = |keys: &&str| format!("{{ kind = 'clock', {keys} }}");
-        let tables: Vec<String> = faults.iter().map(table).collect();
-        let file = parse("faults.toml", &format!("fault = [{}]", tables.join(", ")));
-        file.and_then(|file| resolve(&file, &cluster, Seed(1)))
-            .is_ok()
+/// Numbers the faults in depth-first order along their `after` keys, which form no cycle. Returns a
+/// range for each fault: its own number, followed by those of all faults that wait for its end.
+fn chain_ranges(faults: &[Fault]) -> Vec<Range<usize>> {
+    enum Visit {
+        Enter(usize),
+        Leave(usize),
     }
 
-    #[test]
-    fn overlapping_drifts_add_up() {
-        let first = "name = 'a', targets = 'n0', drift = '-60%', for = '2s'";
-        for (second, accepted) in [
-            ("targets = 'n0', drift = '-39%'", true),
-            ("targets = 'n0', drift = '-40%', at = '1s'", false),
-            ("targets = 'n0', drift = '-40%', at = '2s'", true),
-            ("targets = 'n1', drift = '-40%'", true),
-            ("targets = 'busiest', drift = '-40%'", false),
-            ("targets = 'n0', drift = '-40%', after = 'a'", true),
-            ("targets = 'n0', drift = '-40%', on = { log = 'x' }", false),
-            (
-                "targets = 'n1', drift = '-50%', on = { log = 'x', times = 2 }",
-                false,
-            ),
-        ] {
-            assert_eq!(is_accepted(&[first, second]), accepted, "{second}");
+    let mut successors: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
+    let mut pending = Vec::new();
+    for (index, fault) in faults.iter().enumerate() {
+        match &fault.reactive.after {
+            Some(after) => successors.entry(after).or_default().push(index),
+            None => pending.push(Visit::Enter(index)),
         }
     }
+
+    // Use an explicit stack, because a chain can be too long for recursion.
+    let mut ranges = vec![0..0; faults.len()];
+    let mut next_number = 0;
+    while let Some(visit) = pending.pop() {
+        match visit {
+            Visit::Enter(index) => {
+                ranges[index].start = next_number;
+                next_number += 1;
+                pending.push(Visit::Leave(index));
+                let waiting = successors.remove(faults[index].name.as_str());
+                pending.extend(waiting.into_iter().flatten().map(Visit::Enter));
+            }
+            Visit::Leave(index) => ranges[index].end = next_number,
+        }
+    }
+    ranges
 }

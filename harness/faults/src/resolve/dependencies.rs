@@ -51,6 +51,7 @@ impl Resolver<'_> {
                 }
             }
         }
+        check_no_cycles(names, &by_name)?;
         Ok(dependencies)
     }
 
@@ -67,7 +68,6 @@ impl Resolver<'_> {
             return Err(unknown_fault(after, names));
         };
         check_not_repeated(after, awaited)?;
-        check_no_cycle(name, after, by_name)?;
 
         if !awaited.can_end() {
             let message = format!("`{}` lasts until the time limit", after.get_ref());
@@ -94,30 +94,29 @@ fn check_not_repeated(name: &Spanned<String>, entry: &FaultEntry) -> Result<(), 
         return Ok(());
     }
     let message = format!("cannot refer to `{}`, which has `every`", name.get_ref());
-    let label = "expected a fault that does not repeat until the time limit";
+    let label = "expected a fault that does not repeat";
     Err(error_at(name.span(), message).with_label(label))
 }
 
-/// Rejects an `after` from which the chain of predecessors leads back to the fault `name`.
-fn check_no_cycle(
-    name: &str,
-    after: &Spanned<String>,
-    by_name: &EntriesByName,
-) -> Result<(), Diagnostic> {
-    let mut path = vec![name];
-    let mut current = after.get_ref().as_str();
-
-    // Bound the walk, because it could enter a cycle that `name` is not part of.
-    for _ in 0..by_name.len() {
-        path.push(current);
-        if current == name {
-            return Err(
-                error_at(after.span(), "`after` forms a cycle").with_label(path.join(" after "))
-            );
-        }
-        match by_name.get(current).and_then(|entry| entry.after.as_ref()) {
-            Some(predecessor) => current = predecessor.get_ref(),
-            None => break,
+/// Rejects a chain of `after` keys that leads back to one of its faults. Every name in an `after`
+/// must be that of a fault.
+fn check_no_cycles(names: &[String], by_name: &EntriesByName) -> Result<(), Diagnostic> {
+    // A walk ends at a fault that an earlier walk has visited, so each fault is visited only once.
+    let mut visited = FxHashSet::default();
+    for name in names {
+        let mut path = Vec::new();
+        let mut current = name.as_str();
+        while let Some(after) = &by_name[current].after {
+            if !visited.insert(current) {
+                let Some(start) = path.iter().position(|&earlier| earlier == current) else {
+                    break;
+                };
+                path.push(current);
+                let cycle = path[start..].join(" after ");
+                return Err(error_at(after.span(), "`after` forms a cycle").with_label(cycle));
+            }
+            path.push(current);
+            current = after.get_ref();
         }
     }
     Ok(())
