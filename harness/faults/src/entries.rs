@@ -82,6 +82,8 @@ pub(crate) struct FaultEntry {
     pub(crate) at: Spanned<Duration>,
     pub(crate) duration: Option<Duration>,
     pub(crate) every: Option<Spanned<Duration>>,
+    /// The limit on the occurrences of `every`.
+    pub(crate) times: Option<Spanned<u32>>,
     pub(crate) selection: Selection,
     pub(crate) effect: FaultEffect,
     pub(crate) forever: bool,

@@ -31,13 +31,22 @@ impl ScheduleFile {
                 .at
                 .as_ref()
                 .map_or(Duration::ZERO, |at| at.get_ref().0);
-            let end = if table.every.is_some() {
-                None
-            } else if table.kind.get_ref().is_instantaneous() {
-                Some(start)
-            } else {
-                table.duration.as_ref().map(|time| start + time.get_ref().0)
+            let last_start = match (&table.every, &table.times) {
+                (None, _) => Some(start),
+                (Some(every), Some(times)) => {
+                    let span = every.get_ref().0.checked_mul(times.get_ref().get() - 1);
+                    span.and_then(|span| start.checked_add(span))
+                }
+                (Some(_), None) => None,
             };
+            let duration = if table.kind.get_ref().is_instantaneous() {
+                Some(Duration::ZERO)
+            } else {
+                table.duration.as_ref().map(|time| time.get_ref().0)
+            };
+            let end = last_start
+                .zip(duration)
+                .and_then(|(last_start, duration)| last_start.checked_add(duration));
             windows.push(Window { start, end });
         }
 

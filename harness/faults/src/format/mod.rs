@@ -154,8 +154,11 @@ pub struct FaultTable {
     /// The duration. By default, the fault lasts until the final heal, or 100ms for `corrupt`.
     #[serde(rename = "for")]
     pub duration: Option<Spanned<HumanDuration>>,
-    /// The period at which the fault repeats until the time limit.
+    /// The period at which the fault repeats.
     pub every: Option<Spanned<HumanDuration>>,
+    /// The number of times that a fault with `every` starts. By default, it repeats until the time
+    /// limit.
+    pub times: Option<Spanned<NonZeroU32>>,
     /// Limits a link fault to messages whose body contains these fields.
     #[serde(rename = "match")]
     pub pattern: Option<Pattern>,
@@ -384,6 +387,7 @@ impl FaultTable {
             until: None,
             duration: None,
             every: None,
+            times: None,
             pattern: None,
             skip: None,
             count: None,

@@ -55,6 +55,7 @@ pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
         at,
         duration: table.duration.map(|duration| duration.into_inner().0),
         every: table.every.map(|every| every.map(|period| period.0)),
+        times: table.times.map(|times| times.map(u32::from)),
         selection,
         forever: table.forever.unwrap_or(false),
         wipe: table.wipe,
@@ -116,9 +117,18 @@ fn check_until(table: &FaultTable) -> Result<(), Diagnostic> {
     Ok(())
 }
 
+/// Checks `every` and `times`.
 fn check_every(table: &FaultTable) -> Result<(), Diagnostic> {
     let Some(every) = &table.every else {
-        return Ok(());
+        return match &table.times {
+            Some(times) if table.on.is_some() => {
+                Err(error_at(times.span(), "`times` requires `every`")
+                    .with_help("to let the trigger fire several times, move `times` inside `on`"))
+            }
+            Some(times) => Err(error_at(times.span(), "`times` requires `every`")
+                .with_help(r#"add every = "10s""#)),
+            None => Ok(()),
+        };
     };
 
     require_positive(every, "every")?;

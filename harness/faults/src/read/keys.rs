@@ -40,9 +40,9 @@ pub(super) fn suggest_synonym(error: Diagnostic, source: &Source) -> Diagnostic 
 
 /// Returns the key that the author probably meant by the unknown key `written`.
 ///
-/// `written` may be a valid key of another table. For example, a fault has `count` and a trigger
-/// has `times`, so each is a synonym of the other. The caller checks that the suggestion is valid
-/// in the enclosing table.
+/// `written` may be a valid key of another table. For example, only a fault has `count`, so in a
+/// trigger it stands for `times`. The caller checks that the suggestion is valid in the enclosing
+/// table.
 fn synonym(written: &str) -> Option<&'static str> {
     let key = match written {
         "duration" | "lasts" | "length" => "for",
@@ -65,8 +65,8 @@ fn synonym(written: &str) -> Option<&'static str> {
         "received" | "receive" | "recv" => "delivered",
         "stderr" => "log",
         "trigger" => "on",
-        "count" => "times",
-        "times" | "limit" => "count",
+        "count" | "repeats" | "repetitions" => "times",
+        "limit" => "count",
         _ => return None,
     };
     Some(key)
@@ -130,7 +130,8 @@ fn misplaced_key_help(key: &str, kind: FaultKind) -> Option<&'static str> {
         }
         (FaultKind::OneWay, "targets" | "between" | "sides") => Some("use `from`, `to` or both"),
         (_, "match") => Some("use on = { sent = { … } } to start the fault on a message"),
-        (_, "skip" | "count") => Some("use `skip` and `times` inside `on`"),
+        (_, "skip") => Some("use `skip` inside `on`"),
+        (_, "count") => Some("to repeat the fault, use `times` beside `every`, or inside `on`"),
         (FaultKind::Restart, "for" | "until") => {
             Some(r#"a restart is instantaneous; use kind = "kill" to keep nodes down"#)
         }

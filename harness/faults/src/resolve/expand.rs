@@ -146,7 +146,19 @@ impl Resolver<'_> {
         };
 
         // The first occurrence starts at `at`, so a partial period counts too.
-        let count = remaining.as_nanos().div_ceil(every.get_ref().as_nanos());
+        let mut count = remaining.as_nanos().div_ceil(every.get_ref().as_nanos());
+        if let Some(times) = &entry.times {
+            let requested = u128::from(*times.get_ref());
+            if count < requested {
+                let message = format!("`{name}` would start only {count} of {requested} times");
+                let warning = warning_at(times.span(), message)
+                    .with_label(format!("the time limit is {}", exact_duration(limit)))
+                    .with_help("shorten `every`, or raise --time-limit");
+                self.warn(warning);
+            }
+            count = count.min(requested);
+        }
+
         if count > MAX_FAULTS as u128 {
             let message = format!("`every` generates {count} faults; the limit is {MAX_FAULTS}");
             return Err(error_at(every.span(), message).with_label("expected a longer duration"));

@@ -138,6 +138,51 @@ fn slow_includes_links_between_targets() {
 }
 
 #[test]
+fn times_limits_the_repeats_of_every() {
+    let repeated = |times: u32| {
+        plan(&format!(
+            "fault = [{{ kind = 'partition', targets = 'n0', for = '1s', every = '20s', times = {times} }}]"
+        ))
+    };
+    let starts = |plan: &Plan| -> Vec<u64> {
+        let faults = plan.schedule.faults.iter();
+        faults.map(|fault| fault.at.as_secs()).collect()
+    };
+
+    assert_eq!(starts(&repeated(2)), [0, 20]);
+    assert_eq!(repeated(3).warnings, []);
+
+    let too_many = repeated(4);
+    assert_eq!(starts(&too_many), [0, 20, 40]);
+    assert!(warnings(&too_many)[0].contains("only 3 of 4 times"));
+
+    let alone = error("fault = [{ kind = 'restart', targets = 'n0', times = 2 }]");
+    assert_eq!(alone.message(), "`times` requires `every`");
+}
+
+#[test]
+fn cycle_is_found_behind_a_chain_that_leads_into_it() {
+    let faults = [("a", "b"), ("b", "c"), ("c", "b")]
+        .map(|(name, after)| format!("{{ kind = 'reset', name = '{name}', after = '{after}' }}"));
+    let error = error(&format!("fault = [{}]", faults.join(",")));
+    assert_eq!(error.label(), Some("b after c after b"));
+}
+
+#[test]
+fn drifts_add_up_across_the_branches_of_a_chain_but_not_along_it() {
+    let schedule = |predecessor_of_c: &str| {
+        let clock = "kind = 'clock', targets = 'n0', drift = '-60%', for = '1s'";
+        format!(
+            "fault = [{{ {clock}, name = 'a' }}, {{ kind = 'reset', name = 'gap', after = 'a' }},
+                      {{ {clock}, name = 'b', after = 'gap' }},
+                      {{ {clock}, name = 'c', after = '{predecessor_of_c}' }}]"
+        )
+    };
+    assert_eq!(plan(&schedule("b")).schedule.faults.len(), 4);
+    assert!(error(&schedule("a")).message().contains("b and c"));
+}
+
+#[test]
 fn every_repeats_with_new_targets() {
     let plan = plan(
         r#"fault = [{ kind = "kill", at = "5s", for = "1s", every = "10s", targets = "one" }]"#,

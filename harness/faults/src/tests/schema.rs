@@ -68,7 +68,7 @@ fn example(key: &str) -> &'static str {
         "sides" => "[['n0'], ['n1', 'n2']]",
         "grudge" => "{ n0 = ['n1', 'n2'] }",
         "match" => "{ type = 'gossip', entry = { term = 2 } }",
-        "skip" | "count" => "2",
+        "skip" | "count" | "times" => "2",
         "on" => "{ sent = { type = 'vote' }, from = 'n0', to = 'clients', skip = 1, times = 2 }",
         "optional" | "fifo" | "synced" => "true",
         "forever" | "wipe" => "true",
@@ -124,7 +124,10 @@ fn parser_and_schema_accept_same_keys() {
             if kind.selector_keys().contains(&key.as_str()) {
                 keys.retain(|other| !kind.selector_keys().contains(other));
             }
-            if key == "every" && !kind.is_instantaneous() {
+            if key == "times" {
+                keys.push("every");
+            }
+            if matches!(key.as_str(), "every" | "times") && !kind.is_instantaneous() {
                 keys.push("for");
             }
             let mut header = format!("[[fault]]\nkind = '{kind}'");
