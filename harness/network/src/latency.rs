@@ -18,7 +18,7 @@ use swelkie_protocol::Rng;
 use swelkie_protocol::text::closest;
 use swelkie_protocol::units::{
     NUMBER_PATTERN, TIME_UNIT_PATTERN, Unit, UnitError, deserialize_quantity, exact_duration,
-    parse_duration,
+    parse_duration, split_duration,
 };
 
 /// A latency distribution.
@@ -85,7 +85,7 @@ impl LatencyShape {
         }
     }
 
-    /// Parses a distribution name followed by optional parameters.
+    /// Parses a distribution name followed by an optional parameter, which may be in parentheses.
     ///
     /// `normal` and `lognormal` accept a standard deviation such as `sd=25ms`, which defaults to a
     /// quarter of `mean`. `pareto` accepts a tail index such as `alpha=3`. An `sd` without a unit
@@ -98,8 +98,7 @@ impl LatencyShape {
         mean: Duration,
         default_unit: Option<Unit>,
     ) -> Result<LatencyShape, UnitError> {
-        let mut words = text.split_whitespace();
-        let name = words.next().unwrap_or_default();
+        let (name, parameter) = split_shape(text);
         let default_sd = mean / 4;
         let mut shape = match name {
             "constant" => LatencyShape::Constant,
@@ -113,7 +112,7 @@ impl LatencyShape {
             _ => return Err(unknown_shape(name)),
         };
 
-        for parameter in words {
+        if !parameter.is_empty() {
             shape.set_parameter(parameter, default_unit)?;
         }
         Ok(shape)
@@ -126,12 +125,12 @@ impl LatencyShape {
         default_unit: Option<Unit>,
     ) -> Result<(), UnitError> {
         let (key, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-        match (key, &mut *self) {
+        match (key.trim(), &mut *self) {
             ("sd", LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd }) => {
                 *sd = parse_duration(value, default_unit)?;
             }
             ("alpha", LatencyShape::Pareto { alpha }) => {
-                *alpha = parse_alpha(value)?;
+                *alpha = parse_alpha(value.trim())?;
             }
             _ => {
                 let problem = format!("{parameter:?} is not a parameter of {}", self.name());
@@ -152,6 +151,16 @@ impl LatencyShape {
             LatencyShape::Pareto { .. } => r#"the tail index, such as "alpha=3""#,
         }
     }
+}
+
+/// Splits `normal sd=20ms` or `normal(sd=20ms)` into the name and the parameter.
+fn split_shape(text: &str) -> (&str, &str) {
+    let text = text.trim();
+    let call = text.strip_suffix(')').and_then(|open| open.split_once('('));
+    let (name, parameter) = call
+        .or_else(|| text.split_once(char::is_whitespace))
+        .unwrap_or((text, ""));
+    (name.trim(), parameter.trim())
 }
 
 fn unknown_shape(name: &str) -> UnitError {
@@ -207,10 +216,9 @@ impl Latency {
     /// Returns an error if the mean, the distribution name or a parameter is invalid.
     #[doc(hidden)]
     pub fn parse(text: &str, default_unit: Option<Unit>) -> Result<Latency, UnitError> {
-        let text = text.trim();
-        let (mean_text, shape_text) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        let (mean_text, shape_text) = split_duration(text);
         let mean = parse_duration(mean_text, default_unit)?;
-        let shape = match shape_text.trim() {
+        let shape = match shape_text {
             "" => LatencyShape::Constant,
             words => LatencyShape::parse(words, mean, default_unit)?,
         };
@@ -271,12 +279,12 @@ impl JsonSchema for Latency {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let duration = format!("({NUMBER_PATTERN}{TIME_UNIT_PATTERN})+");
+        let duration = format!(r"(\s*{NUMBER_PATTERN}\s*{TIME_UNIT_PATTERN})+");
         let shape = LatencyShape::NAMES.join("|");
-        let parameter = format!("sd={duration}|alpha={NUMBER_PATTERN}");
+        let parameter = format!(r"\s*(sd\s*={duration}|alpha\s*=\s*{NUMBER_PATTERN})\s*");
         json_schema!({
             "type": "string",
-            "pattern": format!(r"^\s*{duration}(\s+({shape})(\s+({parameter}))*)?\s*$"),
+            "pattern": format!(r"^{duration}(\s+({shape})(\s{parameter}|\s*\({parameter}\))?)?\s*$"),
             "examples": ["100ms", "100ms exponential", "100ms normal sd=20ms", "50ms pareto alpha=2.5"],
         })
     }
@@ -511,6 +519,19 @@ mod tests {
             Latency::parse("100 pareto", ms).unwrap().to_string(),
             "100ms pareto alpha=3"
         );
+    }
+
+    #[test]
+    fn spaces_and_parentheses_are_optional() {
+        for (text, canonical) in [
+            ("20 ms", "20ms"),
+            ("1 m 30 s uniform", "90s uniform"),
+            ("20 ms normal sd = 5 ms", "20ms normal sd=5ms"),
+            ("20ms normal(sd=1 ms)", "20ms normal sd=1ms"),
+            ("2 s pareto (alpha = 2.5)", "2s pareto alpha=2.5"),
+        ] {
+            assert_eq!(Latency::parse(text, None).unwrap().to_string(), canonical);
+        }
     }
 
     #[test]

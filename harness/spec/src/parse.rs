@@ -150,15 +150,8 @@ pub(crate) fn sensitivity(text: &str) -> Result<Sensitivity> {
 
 /// Parses a distribution such as `normal`, `normal(sd=20ms)` or `normal sd=20ms`.
 pub(crate) fn distribution(text: &str) -> Result<LatencyDistribution> {
-    let text = text.trim();
-    let call = text.strip_suffix(')').and_then(|open| open.split_once('('));
-    let words = match call {
-        Some((name, parameters)) => format!("{name} {}", parameters.replace(',', " ")),
-        None => text.to_owned(),
-    };
-
-    let shape = LatencyShape::parse(&words, Duration::ZERO, Some(Unit::Millis))?;
-    let has_parameters = words.split_whitespace().count() > 1;
+    let shape = LatencyShape::parse(text, Duration::ZERO, Some(Unit::Millis))?;
+    let has_parameters = text.contains('=');
     Ok(match shape {
         LatencyShape::Normal { .. } if !has_parameters => LatencyDistribution::Normal,
         LatencyShape::LogNormal { .. } if !has_parameters => LatencyDistribution::LogNormal,

@@ -113,6 +113,26 @@ pub fn parse_duration(text: &str, default_unit: Option<Unit>) -> Result<Duration
     sum_terms(text)
 }
 
+/// Splits `text` into a leading duration and the words that follow it, such as `20 ms` and
+/// `exponential`. The duration is not validated.
+#[must_use]
+pub fn split_duration(text: &str) -> (&str, &str) {
+    let text = text.trim();
+    let mut rest = text;
+    while !rest.is_empty() {
+        let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+
+        // Keep a misspelled unit with its number, so that the error for the duration corrects it.
+        let is_unit = Unit::parse(word).or_else(|| Unit::guess(word)).is_some();
+        let is_first = rest.len() == text.len();
+        if !is_first && !is_unit && split_number(word).is_none() {
+            break;
+        }
+        rest = after.trim_start();
+    }
+    (text[..text.len() - rest.len()].trim_end(), rest)
+}
+
 /// Adds up the terms of the duration `text`. Each term must have a unit, in descending order.
 fn sum_terms(text: &str) -> Result<Duration, UnitError> {
     let mut rest = text;

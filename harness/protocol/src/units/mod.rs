@@ -14,7 +14,9 @@ mod quantity;
 mod tests;
 
 pub use bytes::{exact_rate, parse_rate, parse_size, short_size};
-pub use duration::{Unit, exact_duration, parse_duration, short_duration, timestamp};
+pub use duration::{
+    Unit, exact_duration, parse_duration, short_duration, split_duration, timestamp,
+};
 pub use error::UnitError;
 pub use fraction::{exact_fraction, parse_failure_share, parse_fraction, parse_percent, percent};
 pub use quantity::{

@@ -117,6 +117,32 @@ fn fractions_require_a_percent_sign() {
 }
 
 #[test]
+fn share_of_failures_cannot_be_a_bare_one() {
+    for (text, share) in [("1%", 0.01), ("100%", 1.0), ("0.05", 0.05), ("0", 0.0)] {
+        assert_eq!(parse_failure_share(text), Ok(share));
+    }
+    for text in ["1", "1.0", " 01 "] {
+        let error = parse_failure_share(text).unwrap_err();
+        assert_eq!(error.suggestion.as_deref(), Some(r#""1%" or "100%""#));
+    }
+}
+
+#[test]
+fn duration_ends_before_the_first_other_word() {
+    for (text, duration, rest) in [
+        ("", "", ""),
+        (" 20 ms ", "20 ms", ""),
+        ("20\u{a0}µs uniform", "20\u{a0}µs", "uniform"),
+        ("1 m 30 s  normal sd=1 s", "1 m 30 s", "normal sd=1 s"),
+        ("20 exponential", "20", "exponential"),
+        ("20 millis", "20 millis", ""),
+        ("slow uniform", "slow", "uniform"),
+    ] {
+        assert_eq!(split_duration(text), (duration, rest));
+    }
+}
+
+#[test]
 fn rates_are_bytes_per_second() {
     for (text, expected) in [
         ("500B/s", 500.0),
