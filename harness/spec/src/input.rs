@@ -1,9 +1,11 @@
 //! Input files: fault schedules, topologies and node lists.
 
 use std::collections::BTreeMap;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::{fs, io};
+
+use swelkie_protocol::text::encoding;
 
 const STDIN: &str = "/dev/stdin";
 
@@ -66,7 +68,7 @@ impl InputFile {
     /// Returns the contents.
     ///
     /// # Errors
-    /// Returns an error if the file could not be read or is not UTF-8.
+    /// Returns an error if the file could not be read or decoded.
     pub fn text(&self) -> io::Result<&str> {
         self.text
             .get_or_init(|| self.read())
@@ -80,15 +82,21 @@ impl InputFile {
 
     fn read(&self) -> Result<String, ReadError> {
         let result = if self.is_stdin() {
-            io::read_to_string(io::stdin())
+            read_stdin()
         } else {
-            fs::read_to_string(&self.path)
+            encoding::read_file(&self.path)
         };
         result.map_err(|error| ReadError {
             kind: error.kind(),
             message: error.to_string(),
         })
     }
+}
+
+fn read_stdin() -> io::Result<String> {
+    let mut bytes = Vec::new();
+    io::stdin().read_to_end(&mut bytes)?;
+    Ok(encoding::decode(&bytes)?.into_owned())
 }
 
 impl PartialEq for InputFile {

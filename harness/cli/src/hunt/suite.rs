@@ -7,6 +7,7 @@ use swelkie::RunSpec;
 use swelkie::search::DRAWN_OPTIONS;
 use swelkie::suite::SuiteFile;
 use swelkie_protocol::diagnostic::Source;
+use swelkie_protocol::text::encoding::read_file;
 use swelkie_spec::Key;
 
 use crate::error::usage_error;
@@ -48,7 +49,7 @@ fn read(path: &Path) -> Result<SuiteFile> {
     if is_challenge(path) && !path.is_file() {
         bail!("a hunt cannot run challenges\nhelp: instead of {name}, pass `-w WORKLOAD`");
     }
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {name}"))?;
+    let text = read_file(path).with_context(|| format!("cannot read {name}"))?;
     let mut file = SuiteFile::parse(&Source::new(&name, &text)).map_err(usage_error)?;
     file.resolve_paths(path.parent().unwrap_or(Path::new("")));
     Ok(file)

@@ -21,6 +21,7 @@ use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Experiment, shipped};
 use swelkie_lab::measure::Metric;
 use swelkie_protocol::text::closest;
+use swelkie_protocol::text::encoding::read_file;
 use swelkie_report::shell::quote;
 
 use super::error::{bail_usage, usage_error};
@@ -177,7 +178,7 @@ fn load(name: &str, registry: &Registry) -> Result<Experiment> {
 }
 
 fn read(path: &Path, registry: &Registry) -> Result<Experiment> {
-    let text = std::fs::read_to_string(path)
+    let text = read_file(path)
         .with_context(|| format!("cannot read {}", path.display()))
         .map_err(usage_error)?;
     if text.starts_with("#!") {

@@ -8,6 +8,7 @@ use itertools::Itertools as _;
 use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteBudget, SuiteFile, SuiteTest, TestCase};
 use swelkie::{Faults, Harness, Keep, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
+use swelkie_protocol::text::encoding::read_file;
 use swelkie_protocol::text::{closest, excerpt, hint, list};
 use swelkie_spec::Key;
 use swelkie_store::NEVER_ANSWERING;
@@ -477,7 +478,7 @@ fn responsible_flag(error: &UsageError, test: &SuiteTest, flags: &TestFlags) -> 
 }
 
 fn read(path: &Path) -> Result<String> {
-    std::fs::read_to_string(path).map_err(|error| {
+    read_file(path).map_err(|error| {
         let builtins: Vec<&str> = BUILTIN_SUITES.iter().map(|(name, _)| *name).collect();
         let given = path.display().to_string();
         let suite_name = given.split('/').next().unwrap_or_default();

@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, anyhow};
 use swelkie::suite::SuiteFile;
 use swelkie::{RunSpec, UsageError};
 use swelkie_protocol::diagnostic::Source;
+use swelkie_protocol::text::encoding::read_file;
 use swelkie_spec::Key;
 
 use crate::error::usage_error;
@@ -37,7 +38,7 @@ pub(super) fn node(flags: &RunSpec) -> Result<RunSpec> {
         return Ok(RunSpec::default());
     }
 
-    let text = std::fs::read_to_string(FILE)
+    let text = read_file(Path::new(FILE))
         .with_context(|| format!("cannot read {FILE}"))
         .map_err(usage_error)?;
     let mut file = SuiteFile::parse(&Source::new(FILE, &text)).map_err(usage_error)?;

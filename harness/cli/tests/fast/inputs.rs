@@ -1,4 +1,5 @@
-//! Input files are read once, and printed commands keep working after later runs.
+//! Input files are read once, as people save and type them, and printed commands keep working
+//! after later runs.
 
 use std::fs;
 use std::io::Write as _;
@@ -7,6 +8,7 @@ use std::process::{Output, Stdio};
 
 use serde_json::Value;
 
+use crate::common::project::Project;
 use crate::common::{command, text};
 
 const FLOOD: &str = "-w broadcast --builtin flood --sim --time-limit 5 --seed 1";
@@ -98,4 +100,102 @@ fn suggested_command_names_its_run() {
     let (show, _) = suggested.split_once("--follow-value").unwrap();
     let report = json(&run(directory.path(), &format!("{show} --json"), ""));
     assert_eq!(report["spec"]["seed"], 1);
+}
+
+#[test]
+fn files_from_windows_give_the_same_result() {
+    let suite = "[defaults]\nbuiltin = 'echo'\n[[test]]\nname = 'é'\nworkload = 'echo'\nseed = 1\n";
+    let experiment =
+        "trials = 2\n[[cells]]\nstrategy = 'flood'\nnodes = 2\ntopology = 'graph.json'\n";
+    let files = [
+        ("faults.toml", ISOLATE),
+        ("graph.json", "{\"n0\": [\"n1\"],\n\"n1\": [\"n0\"]}\n"),
+        ("nodes.txt", "n0\nn1\n"),
+        ("suite.toml", suite),
+        ("lab.toml", experiment),
+    ];
+    let test = format!(
+        "test {FLOOD} --faults faults.toml --topology graph.json --nodes-file nodes.txt --dry-run"
+    );
+
+    let outputs = |encode: fn(&str) -> Vec<u8>| {
+        let project = Project::new();
+        for (name, contents) in files {
+            fs::write(project.path(name), encode(contents)).unwrap();
+        }
+        let lab = project.run("lab run lab.toml");
+        assert_eq!(lab.status, 0, "{lab}");
+
+        let commands = [
+            &test,
+            "suite suite.toml --dry-run",
+            "suite glomers/1 --seed 1 --dry-run",
+        ];
+        commands.map(|line| {
+            let run = project.run(line);
+            assert_eq!(run.status, 0, "{run}");
+            run.stdout
+        })
+    };
+
+    fn with_mark_and_crlf(text: &str) -> String {
+        format!("\u{feff}{}", text.replace('\n', "\r\n"))
+    }
+    fn utf16(text: &str) -> Vec<u8> {
+        let text = with_mark_and_crlf(text);
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+    let plain = outputs(|text| text.into());
+    assert_eq!(outputs(|text| with_mark_and_crlf(text).into()), plain);
+    assert_eq!(outputs(utf16), plain);
+}
+
+#[test]
+fn latencies_may_have_a_space_before_their_unit() {
+    let project = Project::new();
+    let plan = |space: &str| {
+        let schedule = format!("fault = [{{ kind = 'slow', delay = '200{space}ms uniform' }}]");
+        project.write("faults.toml", &schedule);
+        let run = project.run(&format!(
+            "test {FLOOD} --faults faults.toml --latency '1s normal(sd=5{space}ms)' \
+             --client-latency '2{space}ms' --dry-run"
+        ));
+        assert_eq!(run.status, 0, "{run}");
+        run.stdout
+    };
+    assert_eq!(plan(" "), plan(""));
+}
+
+#[test]
+fn loss_of_a_bare_one_is_refused() {
+    let project = Project::new();
+    project.write("suite.toml", "[[test]]\nname = 'a'\nloss = 1\n");
+    project.write(
+        "lab.toml",
+        "[[cells]]\nstrategy = 'flood'\nloss = [0.5, 1]\n",
+    );
+    for line in [
+        &format!("test {FLOOD} --loss 1"),
+        "suite suite.toml",
+        "lab run lab.toml",
+        "lab threshold --builtin sample --vary fanout --loss 1",
+    ] {
+        let run = project.run(line);
+        assert_eq!(run.status, 254, "{run}");
+        assert!(run.stderr.contains(r#""1%" or "100%""#), "{run}");
+    }
+
+    let run = project.run(&format!(
+        "test {FLOOD} --loss 0.1 --availability 1 --dry-run"
+    ));
+    assert_eq!(run.fact("network"), "loss 10% between nodes");
+}
+
+#[test]
+fn empty_list_of_nodes_is_refused() {
+    let project = Project::new();
+    project.write("nodes.txt", "\n");
+    let run = project.run(&format!("test {FLOOD} --nodes-file nodes.txt"));
+    assert_eq!(run.status, 254, "{run}");
+    assert!(run.stderr.contains("the file is empty"), "{run}");
 }

@@ -2,11 +2,12 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use swelkie_nodes::Registry;
 use swelkie_protocol::diagnostic::{Diagnostic, Source, Span};
+use swelkie_protocol::text::encoding;
 
 use super::file::Block;
 
@@ -63,7 +64,7 @@ impl Loader {
     pub(super) fn read(&self, path: &Path) -> io::Result<String> {
         let mut files = self.files.borrow_mut();
         if !files.contains_key(path) {
-            files.insert(path.to_owned(), fs::read_to_string(path)?);
+            files.insert(path.to_owned(), encoding::read_file(path)?);
         }
         Ok(files[path].clone())
     }

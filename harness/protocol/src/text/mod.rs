@@ -3,6 +3,7 @@
 //! Anything that a node wrote must pass through [`excerpt`], [`printable`] or [`log_line`] before it
 //! is shown, because terminals and CI systems interpret some character sequences as commands.
 
+pub mod encoding;
 pub mod table;
 
 use std::borrow::Borrow;

@@ -30,6 +30,14 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
         return Err(UsageError::NamesWithNodeCount);
     }
 
+    if let Some(list) = &spec.nodes_file
+        && spec.named_nodes().is_empty()
+    {
+        let path = list.file.path().display();
+        let reason = "the file is empty, expected one node name per line";
+        return Err(UsageError::invalid_value(Key::NodesFile, path, reason));
+    }
+
     let nodes = spec.nodes();
     check_target(spec, harness)?;
     check_server(spec)?;
