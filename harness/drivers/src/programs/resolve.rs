@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::Access;
+use swelkie_protocol::text::encoding::marked_encoding;
 
 /// The first bytes of a 64-bit executable for macOS.
 const MACH_O_MAGIC: &[u8] = b"\xcf\xfa\xed\xfe";
@@ -83,6 +84,9 @@ pub enum ProgramError {
          does not exist; run `perl -pi -e 's/\\r$//' {0}`"
     )]
     CrlfShebang(PathBuf),
+    /// The script starts with a byte order mark, so the kernel finds no shebang line.
+    #[error("{0} starts with a byte order mark ({1}), expected #!; save it as UTF-8 without BOM")]
+    ByteOrderMark(PathBuf, &'static str),
     /// The interpreter named by the shebang line does not exist.
     #[error("{script} starts with #!{interpreter}, but that interpreter does not exist")]
     MissingInterpreter {
@@ -271,6 +275,8 @@ fn check_format(file: &Path) -> Result<(), ProgramError> {
         Err(ProgramError::EmptyFile(file.to_owned()))
     } else if let Some(rest) = header.strip_prefix(b"#!") {
         check_shebang(file, rest)
+    } else if let Some(encoding) = marked_encoding(&header) {
+        Err(ProgramError::ByteOrderMark(file.to_owned(), encoding))
     } else if is_native_executable(&header) {
         Ok(())
     } else if header.starts_with(MACH_O_MAGIC) {
@@ -320,8 +326,7 @@ fn guess_interpreter(file: &Path, text: &str) -> Option<&'static str> {
         _ => {}
     }
 
-    let without_byte_order_mark = text.trim_start_matches('\u{feff}');
-    let statement = without_byte_order_mark
+    let statement = text
         .lines()
         .map(str::trim)
         .find(|line| !line.is_empty() && !line.starts_with('#'))?;
@@ -511,6 +516,16 @@ mod tests {
                 other => panic!("{name}: {other:?}"),
             };
             assert_eq!(interpreter, expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn byte_order_mark_is_named() {
+        let dir = tempfile::tempdir().unwrap();
+        for text in [&b"\xef\xbb\xbf#!/bin/sh\n"[..], b"\xff\xfe#\0!\0"] {
+            write_file(dir.path(), "node", text, 0o755);
+            let result = check_format(&dir.path().join("node"));
+            assert!(matches!(result, Err(ProgramError::ByteOrderMark(..))));
         }
     }
 

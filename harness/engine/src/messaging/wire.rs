@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::Body;
 use swelkie_protocol::envelope::Envelope;
 use swelkie_protocol::json::{present, split_strings};
+use swelkie_protocol::text::encoding::marked_encoding;
 use swelkie_protocol::text::excerpt;
 
 use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
@@ -243,6 +244,16 @@ fn diagnose(line: &[u8]) -> InvalidLine {
     }
 
     let snippet = excerpt(line, MAX_QUOTED_MESSAGE);
+    if let Some(encoding) = marked_encoding(line) {
+        return InvalidLine {
+            kind: ViolationKind::NotJson,
+            description: format!(
+                "wrote a line that starts with a byte order mark ({encoding}): `{snippet}`; set \
+                 the encoding of stdout to UTF-8 without BOM"
+            ),
+        };
+    }
+
     let Err(error) = serde_json::from_slice::<Envelope>(line) else {
         return InvalidLine {
             kind: ViolationKind::NotAMessage,
@@ -323,6 +334,14 @@ mod tests {
         let parsed = parse(&line).expect(rest);
         assert_eq!((&*parsed.src, &*parsed.dest), ("n0", "n1"));
         (parsed.body.text().to_owned(), parsed.defects)
+    }
+
+    #[test]
+    fn byte_order_mark_is_named() {
+        for line in [&b"\xef\xbb\xbf{\"src\":\"n0\"}"[..], b"\xff\xfe{\0"] {
+            let description = parse(&Bytes::from_static(line)).unwrap_err().description;
+            assert!(description.contains("byte order mark"), "{description}");
+        }
     }
 
     #[test]
