@@ -40,8 +40,13 @@ use std::sync::Arc;
 use annotate_snippets::{AnnotationKind, Group, Level, Origin, Renderer, Snippet};
 use serde::Deserialize;
 pub use toml::Spanned;
+use toml::de::{DeTable, DeValue};
 
 use crate::text::{closest, printable};
+
+/// The maximum nesting of tables and arrays. The parser limits dotted keys and inline tables
+/// separately, but together they can still be deep enough to overflow a thread's stack.
+const MAX_DEPTH: usize = 64;
 
 /// A range of bytes in a [`Source`].
 pub type Span = Range<usize>;
@@ -92,7 +97,39 @@ impl Source {
     /// # Errors
     /// Returns the first error, with its location in the source.
     pub fn parse_toml<'de, T: Deserialize<'de>>(&'de self) -> Result<T, Diagnostic> {
-        toml::from_str(&self.text).map_err(|error| self.toml_error(&error))
+        let root = DeTable::parse(&self.text).map_err(|error| self.syntax_error(&error))?;
+        if let Some(span) = root
+            .get_ref()
+            .values()
+            .find_map(|value| find_too_deep(value, 1))
+        {
+            let message = format!("tables and arrays are nested more than {MAX_DEPTH} deep");
+            return Err(self.error(span, message));
+        }
+        T::deserialize(toml::Deserializer::from(root)).map_err(|error| self.toml_error(&error))
+    }
+
+    /// Converts an error from parsing this file into a diagnostic.
+    ///
+    /// Text that is copied from a web page or a word processor has characters that only look like
+    /// TOML's. If the line has one of them up to the error, the help names it.
+    fn syntax_error(&self, error: &toml::de::Error) -> Diagnostic {
+        let diagnostic = self.toml_error(error);
+        let end = error.span().map(|span| span.end);
+        let Some((before, after)) = end.and_then(|end| self.text.split_at_checked(end)) else {
+            return diagnostic;
+        };
+
+        // Include the next character, because an empty span points at what follows it.
+        let mut line = before.rsplit('\n').next().unwrap_or_default().to_owned();
+        line.extend(after.chars().next());
+        if line.contains(['“', '”', '„', '‘', '’']) {
+            diagnostic.with_help(r#"replace the curly quotes with straight ones: "…""#)
+        } else if line.contains(['\u{a0}', '\u{202f}']) {
+            diagnostic.with_help("replace the non-breaking spaces with ordinary ones")
+        } else {
+            diagnostic
+        }
     }
 
     /// Converts an error from deserializing this file, or a part of it, into a diagnostic.
@@ -114,6 +151,20 @@ impl Source {
             help: help.map(Into::into),
             ..Diagnostic::error(use_toml_terms(problem)).with_source(self)
         }
+    }
+}
+
+/// Returns the location of a value inside `value` that is more than [`MAX_DEPTH`] levels below the
+/// root. `value` itself is `depth` levels below it.
+fn find_too_deep(value: &Spanned<DeValue>, depth: usize) -> Option<Span> {
+    if depth > MAX_DEPTH {
+        return Some(value.span());
+    }
+    let search = |inner| find_too_deep(inner, depth + 1);
+    match value.get_ref() {
+        DeValue::Table(table) => table.values().find_map(search),
+        DeValue::Array(array) => array.iter().find_map(search),
+        _ => None,
     }
 }
 

@@ -61,6 +61,36 @@ fn unquoted_string_suggests_quotes() {
 }
 
 #[test]
+fn characters_that_only_look_like_toml_are_named() {
+    for (text, name) in [
+        ("mode = “push”", "curly quotes"),
+        ("timeout = “200 ms”", "curly quotes"),
+        ("mode = ‘push’", "curly quotes"),
+        ("mode = \"push”\n", "curly quotes"),
+        ("mode = [\"a\", “b”]", "curly quotes"),
+        ("mode\u{a0}= \"push\"", "non-breaking"),
+        ("mode =\u{a0}\"push\"", "non-breaking"),
+        ("# it’s\ntimeout = 5s # “five”", "add quotes"),
+    ] {
+        let error = error(text);
+        assert!(
+            error.help().is_some_and(|help| help.contains(name)),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn deep_nesting_is_rejected() {
+    let level = format!("{{{}a = ", "a.".repeat(9));
+    let text = format!("mode = {}1{}", level.repeat(9), "}".repeat(9));
+    assert_eq!(
+        error(&text).message(),
+        "tables and arrays are nested more than 64 deep"
+    );
+}
+
+#[test]
 fn single_line_has_location_label_and_help() {
     assert_eq!(
         error("\nmode = \"psh\"").to_line(),
