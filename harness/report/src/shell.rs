@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use swelkie_protocol::text::needs_escape;
 use swelkie_store::report::RunInfo;
 
 /// Quotes one word for a POSIX shell, if it needs quoting.
@@ -13,14 +14,23 @@ pub fn quote(word: impl AsRef<OsStr>) -> String {
         return String::from_utf8_lossy(bytes).into_owned();
     }
 
-    // Control characters and invalid UTF-8 would not survive being printed and copied.
-    let is_printable = str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
-    if !is_printable {
-        return format!("$'{}'", bytes.escape_ascii());
+    // The command is escaped again when it is displayed. Leave nothing in it that this would change:
+    // no control character, and no `##`, with which the commands of CI systems start.
+    match str::from_utf8(bytes) {
+        Ok(text) if !text.contains(needs_escape) => {
+            if text.contains("##") {
+                text.split_inclusive('#').map(quote_printable).collect()
+            } else {
+                quote_printable(text)
+            }
+        }
+        _ => format!("$'{}'", bytes.escape_ascii()).replace("##", r"#\x23"),
     }
+}
 
-    let quoted = shlex::bytes::try_quote(bytes).expect("printable text has no NUL");
-    String::from_utf8_lossy(&quoted).into_owned()
+fn quote_printable(text: &str) -> String {
+    let quoted = shlex::try_quote(text).expect("printable text has no NUL");
+    quoted.into_owned()
 }
 
 /// Returns `true` if a shell gives `byte` no special meaning within an argument.
@@ -50,5 +60,24 @@ mod tests {
         assert_eq!(quote("it's\n\x1b"), r"$'it\'s\n\x1b'");
         assert_eq!(quote(OsStr::from_bytes(b"a\xff")), r"$'a\xff'");
         assert_eq!(quote("é b"), "'é b'");
+    }
+
+    #[test]
+    fn displayed_words_mean_the_same_to_a_shell() {
+        for word in [
+            "x ##[y]",
+            "###[y] it's ##vso[z]",
+            "a\n####[y]1",
+            "\u{202e}right to left",
+            "\u{feff}",
+            ":: two  spaces",
+            "$HOME `id` \\ !",
+        ] {
+            let command = format!("printf %s {}", quote(word));
+            let displayed = crate::summary::safe(&command);
+            let mut shell = std::process::Command::new("bash");
+            let output = shell.args(["-c", &displayed]).output().unwrap();
+            assert_eq!(output.stdout, word.as_bytes(), "{displayed}");
+        }
     }
 }

@@ -125,7 +125,8 @@ fn is_marker(text: &str) -> bool {
 }
 
 /// Returns `true` if `character` can affect how a terminal or an XML parser treats other text.
-fn needs_escape(character: char) -> bool {
+#[must_use]
+pub fn needs_escape(character: char) -> bool {
     match character {
         // Bidirectional marks, overrides and isolates, and the line and paragraph separators.
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::{excerpt, printable};
 use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::report::Report;
 
@@ -246,7 +246,8 @@ pub fn facts(facts: &[Fact]) -> Markup {
                 @for fact in facts {
                     dt { (fact.name) }
                     @if fact.is_command {
-                        dd.wide { code.command { (safe_line(&fact.text)) } }
+                        // A command is shown in full, because a part of it would be another command.
+                        dd.wide { code.command { (printable(&fact.text)) } }
                     } @else {
                         dd { (safe_line(&fact.text)) }
                     }
@@ -362,6 +363,13 @@ pub(crate) fn safe_line(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn long_command_is_not_truncated() {
+        let command = format!("swelkie test {}", "x".repeat(10_000));
+        let html = super::facts(&[super::Fact::command("reproduce", &command)]).into_string();
+        assert!(html.contains(&command));
+    }
+
     #[test]
     fn warning_keeps_its_lines_and_is_escaped() {
         let html = super::warnings(&["first\n<second>"]).into_string();
