@@ -61,7 +61,7 @@ impl TestArguments {
 pub(crate) struct RunnerArguments {
     /// Run N simulations in parallel [default: one per core]
     #[arg(long, short = 'j', value_name = "N", help_heading = SWEEPS, hide_short_help = true)]
-    #[arg(allow_negative_numbers = true, value_parser = parse::count)]
+    #[arg(allow_negative_numbers = true, value_parser = parse::jobs)]
     pub jobs: Option<usize>,
     /// Split the runs into N parts, called shards, and run only part I, so that several CI jobs can
     /// share the work

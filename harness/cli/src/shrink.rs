@@ -45,7 +45,7 @@ pub(crate) struct ShrinkArguments {
     budget: Option<Duration>,
     /// Execute N runs in parallel [default: one per core, or three if they are live]
     #[arg(long, short = 'j', value_name = "N")]
-    #[arg(allow_negative_numbers = true, value_parser = parse::count)]
+    #[arg(allow_negative_numbers = true, value_parser = parse::jobs)]
     jobs: Option<usize>,
 }
 

@@ -428,8 +428,8 @@ fn invalid_values_are_rejected() {
         "--wrap \"strace '-f\"",
     ];
     insta::assert_snapshot!(lines.map(rejected).join("\n"), @r#"
-    invalid value '0' for '--node-count <N>': expected a number of nodes from 1 to 100000
-    invalid value '-3' for '--node-count <N>': expected a number of nodes from 1 to 100000
+    invalid value '0' for '--node-count <N>': expected a number of nodes from 1 to 10000
+    invalid value '-3' for '--node-count <N>': expected a number of nodes from 1 to 10000
     invalid value '-1' for '--rate <HZ>': expected operations per second, such as 10 or 0.5 (0 for only final reads), or `max` for no limit
     invalid value '0' for '--concurrency <CLIENTS>': expected a positive number of clients, such as 10, or `2n` for two per node
     invalid value '20x' for '--time-limit <TIME>': "x" in "20x" is not a unit of time; expected a duration such as "250ms", "1.5s" or "1m30s" (units: h, m, s, ms, us, ns)

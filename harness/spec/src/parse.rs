@@ -28,10 +28,16 @@ pub type ValueError = Box<dyn Error + Send + Sync>;
 
 type Result<T> = std::result::Result<T, ValueError>;
 
-/// The maximum number of nodes. Each node needs a name, links and file descriptors.
-const MAX_NODES: usize = 100_000;
+/// The maximum number of nodes. The protocol tells each node the names of all nodes, so memory and
+/// time grow with the square of this number. At the limit, a simulation needs about 1 GB.
+pub const MAX_NODES: usize = 10_000;
+/// The maximum number of nodes that a stored run can have. Such a run can be opened, but planning
+/// refuses to repeat it with more than [`MAX_NODES`].
+const MAX_STORED_NODES: usize = 100_000;
 /// The maximum number of clients. A larger number is almost certainly a typo.
 const MAX_CLIENTS: usize = 1_000_000;
+/// The maximum number of parallel jobs, each of which has a thread.
+const MAX_JOBS: usize = 4096;
 /// The valid start dates, which are the years 1971 to 2199, in seconds since 1970. This range
 /// leaves room for clock faults in a signed 64-bit count of nanoseconds.
 const DATES: Range<u64> = 31_536_000..7_258_118_400;
@@ -66,6 +72,16 @@ pub fn millis(text: &str) -> Result<Duration> {
 /// Returns an error if `text` is not a decimal number, or is zero.
 pub fn count(text: &str) -> Result<usize> {
     checked(digits(text).unwrap_or(0), check_positive)
+}
+
+/// Parses a number of parallel jobs.
+///
+/// # Errors
+/// Returns an error if `text` is not a positive integer, or is above the limit.
+pub fn jobs(text: &str) -> Result<usize> {
+    let jobs = count(text)?;
+    require(jobs <= MAX_JOBS, &format!("at most {MAX_JOBS} jobs"))?;
+    Ok(jobs)
 }
 
 /// Parses a seed.
@@ -105,7 +121,10 @@ pub fn fault_kind(text: &str) -> Result<FaultKind> {
 // Treat a malformed number as 0, so that it gets the same error as a number that is out of range.
 
 pub(crate) fn node_count(text: &str) -> Result<usize> {
-    checked(digits(text).unwrap_or(0), check_node_count)
+    match digits(text).unwrap_or(0) {
+        count @ 1..=MAX_STORED_NODES => Ok(count),
+        count => checked(count, check_node_count),
+    }
 }
 
 /// Parses the size of a group of nodes or teams.
@@ -314,7 +333,11 @@ pub(crate) fn check_rate(rate: &Rate) -> Result<()> {
 pub(crate) fn check_concurrency(concurrency: &Concurrency) -> Result<()> {
     let (Concurrency::Clients(count) | Concurrency::PerNode(count)) = concurrency;
     require(
-        (1..=MAX_CLIENTS).contains(count),
+        *count <= MAX_CLIENTS,
+        &format!("at most {MAX_CLIENTS} clients"),
+    )?;
+    require(
+        *count > 0,
         "a positive number of clients, such as 10, or `2n` for two per node",
     )
 }

@@ -114,6 +114,14 @@ pub enum SizeError {
         /// The degree of each node.
         degree: usize,
     },
+    /// The shape would need too much memory.
+    #[error("it would have {links} links, and the limit is {max}")]
+    TooManyLinks {
+        /// The number of links.
+        links: usize,
+        /// The limit.
+        max: usize,
+    },
 }
 
 /// A name in a topology file that is not the name of a node.

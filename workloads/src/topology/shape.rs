@@ -8,6 +8,9 @@ use swelkie_protocol::text::{hint, short};
 
 use super::{SizeError, Topology, TopologyError, lattice, random};
 
+/// The maximum number of links in a shape. A random shape of this size needs about 3 GB to build.
+const MAX_LINKS: usize = 30_000_000;
+
 /// A family of connected, symmetric topologies. Written as `grid`, `tree3`,
 /// `random-regular(4)` or `random-regular:4`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -244,6 +247,7 @@ impl Shape {
                 nodes: n,
                 reason,
             })?;
+        self.check_links(n, MAX_LINKS)?;
 
         Ok(match self {
             Shape::Line => Topology::symmetric(n, (1..n).map(|node| (node - 1, node))),
@@ -258,6 +262,34 @@ impl Shape {
             }
             Shape::ScaleFree { links } => random::scale_free(n, links, rng),
         })
+    }
+
+    /// Checks the number of links that this shape has with `n` nodes, without building it. For a
+    /// random shape, that number is an estimate.
+    ///
+    /// # Errors
+    /// Returns an error if there are more than `max` links.
+    pub fn check_links(self, n: usize, max: usize) -> Result<(), TopologyError> {
+        let mean_degree = match self {
+            Shape::Line | Shape::Tree { .. } | Shape::Ring | Shape::Star => 2,
+            Shape::Grid => 4,
+            Shape::Total => n,
+            Shape::RandomRegular { degree } => degree,
+            Shape::SmallWorld { nearest, shortcuts } => {
+                (nearest as f64 * (1.0 + shortcuts)) as usize
+            }
+            Shape::ScaleFree { links } => links.saturating_mul(2),
+        };
+
+        let links = n.saturating_mul(mean_degree.min(n.saturating_sub(1))) / 2;
+        if links > max {
+            return Err(TopologyError::InvalidSize {
+                shape: self,
+                nodes: n,
+                reason: SizeError::TooManyLinks { links, max },
+            });
+        }
+        Ok(())
     }
 
     /// Checks that the shape exists for `n` nodes.

@@ -11,6 +11,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::Watcher;
 use swelkie_store::report::Report;
 
+use crate::common::project::Project;
 use crate::common::{Run, plain_command, report_json, split_words, text};
 
 /// `ulimit` arguments that cap files at 100 or 200 kB, depending on the shell's block size.
@@ -126,12 +127,64 @@ impl Watcher for StopImmediately {
 
 #[test]
 fn large_simulation_is_interruptible_during_startup() {
-    let run = Run::sim("broadcast", "flood").nodes(20_000);
+    let run = Run::sim("broadcast", "flood").nodes(10_000);
     let mut watcher = StopImmediately::default();
     let plan = swelkie::internal::Plan::new(&run.options).expect("a plan");
     let report = plan.run(&mut watcher).expect("the run finishes");
     assert_eq!(report.exit_status.code(), 143);
-    assert!(watcher.updates[0].up < 20_000, "{:?}", watcher.updates[0]);
+    assert!(watcher.updates[0].up < 10_000, "{:?}", watcher.updates[0]);
+}
+
+#[test]
+fn counts_beyond_their_limits_are_refused() {
+    let project = Project::new();
+    let names: String = (0..10_001).map(|node| format!("n{node}\n")).collect();
+    project.write("nodes.txt", &names);
+    project.write("suite.toml", "[[test]]\nname = 'a'\nrepeat = 4000000000\n");
+    let values = format!("{:?}", Vec::from_iter(1..=100));
+    project.write(
+        "lab.toml",
+        &format!(
+            "[[cells]]\nstrategy = 'flood'\nnodes = {values}\nlatency = {values}\n\
+             payload = {values}\nbroadcasts = {values}\n"
+        ),
+    );
+    project.write(
+        "dense.toml",
+        "[[cells]]\nstrategy = 'flood'\nnodes = 1000000\ntopology = 'random-regular(1000)'\n",
+    );
+
+    let txn = "test -w txn-list-append --builtin txn --sim";
+    let flood = "test -w broadcast --builtin flood --sim";
+    for (command, arguments, limit) in [
+        (txn, "--key-count 1000000000", "at most 100000"),
+        (txn, "--max-txn-length 4000000000", "at most 10000"),
+        (flood, "--node-count 10001", "1 to 10000"),
+        (flood, "--nodes-file nodes.txt", "at most 10000"),
+        (
+            flood,
+            "--node-count 9000 --topology total",
+            "limit is 500000",
+        ),
+        (flood, "--concurrency 4000000000", "at most 1000000"),
+        (flood, "--stress-count 2 --jobs 4000000000", "at most 4096"),
+        ("suite", "suite.toml", "1 to 100000"),
+        ("lab run", "lab.toml", "more than 100000"),
+        ("lab run", "dense.toml", "limit is 30000000"),
+    ] {
+        let run = project.run(&format!("{command} {arguments}"));
+        assert_eq!(run.status, 254, "{run}");
+        assert!(run.stderr.contains(limit), "{run}");
+    }
+}
+
+#[test]
+fn stored_options_are_read_although_they_are_beyond_the_limits() {
+    let stored = r#"{"node-count": 20000, "key-count": 1000000, "loss": "100%"}"#;
+    let spec: swelkie::RunSpec = serde_json::from_str(stored).unwrap();
+    assert_eq!(spec.node_count, Some(20_000));
+    assert_eq!(spec.key_count, Some(1_000_000));
+    assert_eq!(spec.loss, Some(1.0));
 }
 
 #[test]

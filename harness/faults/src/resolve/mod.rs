@@ -134,6 +134,7 @@ impl<'a> Resolver<'a> {
         let dependencies = self.check_dependencies(&entries.faults, &names)?;
         for (entry, name) in entries.faults.iter().zip(&names) {
             self.expand_entry(entry, name, &dependencies, seed.child(name))?;
+            self.check_fault_count()?;
         }
 
         if let Some(section) = &entries.random {
@@ -141,15 +142,20 @@ impl<'a> Resolver<'a> {
         }
         self.expand_random(&RandomFaults::from(&options.nemesis), options, seed);
 
+        self.check_fault_count()?;
+        clocks::check(&self.faults, &entries.faults, &names, self.cluster)?;
+
+        let operations = self.resolve_operations(&entries.operations)?;
+        Ok(self.into_plan(network, operations, entries.operations_until))
+    }
+
+    fn check_fault_count(&self) -> Result<(), Diagnostic> {
         if self.faults.len() > MAX_FAULTS {
             let message = format!("the schedule has more than {MAX_FAULTS} faults");
             let help = "check the unit of `every` or `interval`";
             return Err(Diagnostic::error(message).with_help(help));
         }
-        clocks::check(&self.faults, &entries.faults, &names, self.cluster)?;
-
-        let operations = self.resolve_operations(&entries.operations)?;
-        Ok(self.into_plan(network, operations, entries.operations_until))
+        Ok(())
     }
 
     fn into_plan(

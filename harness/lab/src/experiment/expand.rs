@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
 use swelkie_protocol::Seed;
-use swelkie_protocol::diagnostic::{Diagnostic, Spanned};
+use swelkie_protocol::diagnostic::{Diagnostic, Span, Spanned};
 use swelkie_protocol::units::parse_fraction;
 
 use super::file::{Block, SearchBlock, Values};
@@ -20,6 +20,9 @@ use crate::threshold::{
     Candidates, CandidatesError, STRATEGY_BUDGET, Search, TARGET, default_trials, min_trials,
     placeholder,
 };
+
+/// The maximum number of cells, and of threshold searches, in an experiment.
+const MAX_COMBINATIONS: usize = 100_000;
 
 /// Checks that some strategy uses each variable of `blocks` and of the defaults. Otherwise, the
 /// values that the user meant to compare would silently collapse into one cell.
@@ -57,7 +60,8 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
 
     for spanned in blocks {
         let block = spanned.get_ref();
-        let combinations = combinations(&block.axes(defaults));
+        let combinations = combinations(&block.axes(defaults), MAX_COMBINATIONS - cells.len())
+            .ok_or_else(|| too_many_combinations(loader, spanned.span()))?;
         let count = combinations.len();
         for (index, values) in combinations.into_iter().enumerate() {
             let parser = CellParser::new(loader, spanned.span(), &values);
@@ -144,7 +148,8 @@ pub(super) fn threshold_searches(
         if let Some(label) = &block.conditions.label {
             return Err(loader.error(label.span(), "`label` does not apply to threshold searches"));
         }
-        let combinations = search_combinations(block, defaults);
+        let combinations = search_combinations(block, defaults, MAX_COMBINATIONS - searches.len())
+            .ok_or_else(|| too_many_combinations(loader, spanned.span()))?;
         let count = combinations.len();
 
         for (index, values) in combinations.into_iter().enumerate() {
@@ -178,8 +183,13 @@ pub(super) fn threshold_searches(
     Ok(searches)
 }
 
-/// Returns every combination of the conditions and target probabilities that `block` lists.
-fn search_combinations(block: &SearchBlock, defaults: &Block) -> Vec<Combination> {
+/// Returns every combination of the conditions and target probabilities that `block` lists, or
+/// `None` if there are more than `max`.
+fn search_combinations(
+    block: &SearchBlock,
+    defaults: &Block,
+    max: usize,
+) -> Option<Vec<Combination>> {
     let mut axes = block.conditions.axes(defaults);
     axes.push((TARGET, &block.target));
 
@@ -188,7 +198,14 @@ fn search_combinations(block: &SearchBlock, defaults: &Block) -> Vec<Combination
     // in each candidate.
     let unresolved = Values::single(placeholder(&block.parameter));
     axes.push((&block.parameter, &unresolved));
-    combinations(&axes)
+    combinations(&axes, max)
+}
+
+fn too_many_combinations(loader: &Loader, block: Span) -> Diagnostic {
+    let message = format!("the experiment has more than {MAX_COMBINATIONS} combinations of values");
+    loader
+        .error(block, message)
+        .with_help("list fewer values; each one is combined with all values of the other keys")
 }
 
 /// Returns the expected metrics of one cell of `block`: number `index` of its `count` combinations.

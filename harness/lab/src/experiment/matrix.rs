@@ -13,8 +13,14 @@ use crate::cell::STRATEGY;
 /// One value for each condition and variable.
 pub(crate) type Combination = BTreeMap<String, Spanned<String>>;
 
-/// Returns the Cartesian product of `axes`. The last axis changes fastest.
-pub(crate) fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
+/// Returns the Cartesian product of `axes`, or `None` if it has more than `max` elements. The last
+/// axis changes fastest.
+pub(crate) fn combinations(axes: &[(&str, &Values)], max: usize) -> Option<Vec<Combination>> {
+    let lengths = axes.iter().map(|(_, values)| values.as_slice().len());
+    if lengths.fold(1, usize::saturating_mul) > max {
+        return None;
+    }
+
     let mut product = vec![Combination::new()];
     for &(name, values) in axes {
         let mut extended = Vec::new();
@@ -27,7 +33,7 @@ pub(crate) fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
         }
         product = extended;
     }
-    product
+    Some(product)
 }
 
 /// `(name, value)` pairs, with the values as written in the experiment.
@@ -60,12 +66,15 @@ pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
         .map(|cell| cell.values(has_one_strategy))
         .collect();
 
+    let mut shared = values.first().cloned().unwrap_or_default();
+    shared.retain(|label| values.iter().all(|own| own.contains(label)));
+
     let mut all_labels = Vec::new();
     for (cell, own) in cells.iter().zip(&values) {
         let mut labels = own.clone();
         labels.retain(|label @ (name, _)| {
             let is_fixed_origin = name == "origin" && cell.origin != Origin::Random;
-            is_fixed_origin || !values.iter().all(|other| other.contains(label))
+            is_fixed_origin || !shared.contains(label)
         });
         all_labels.push(labels);
     }

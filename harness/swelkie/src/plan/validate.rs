@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use swelkie_engine::{Rate, services};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
-use swelkie_spec::{Key, ModelName, RunSpec, UsageError, Variable};
+use swelkie_spec::parse::MAX_NODES;
+use swelkie_spec::{Key, ModelName, RunSpec, TopologyChoice, UsageError, Variable};
 use swelkie_workloads::registry;
 
 use super::roles;
@@ -17,6 +18,13 @@ use crate::names::example_nodes;
 const MAX_CLIENTS: usize = 1_000_000;
 /// The maximum number of clients with `--client`, each of which is a process.
 const MAX_CLIENT_PROGRAMS: usize = 1_000;
+/// The maximum number of keys that are in use at a time.
+const MAX_KEYS: usize = 100_000;
+/// The maximum number of reads and writes in a transaction.
+const MAX_TXN_LENGTH: usize = 10_000;
+/// The maximum number of links in a topology, all of which are sent to every node. The `total`
+/// topology of 1,000 nodes has almost this many.
+const MAX_LINKS: usize = 500_000;
 /// The maximum length of a node's name, in bytes.
 const MAX_NAME_LENGTH: usize = 64;
 
@@ -39,6 +47,7 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
     }
 
     let nodes = spec.nodes();
+    check_sizes(spec, nodes.len())?;
     check_target(spec, harness)?;
     check_server(spec)?;
     check_spares(spec, nodes.len())?;
@@ -50,6 +59,36 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
     check_trace(spec)?;
     check_simulation_options(spec)?;
     check_node_names(&nodes)
+}
+
+/// Rejects the counts that would exhaust memory. The parsers of the options accept them, so that a
+/// stored run can be opened whatever its size.
+fn check_sizes(spec: &RunSpec, nodes: usize) -> Result<(), UsageError> {
+    if nodes > MAX_NODES {
+        let key = match spec.nodes_file {
+            Some(_) => Key::NodesFile,
+            None => Key::Nodes,
+        };
+        let reason = format!("found {nodes} names, expected at most {MAX_NODES}");
+        return Err(UsageError::invalid(key, reason));
+    }
+
+    for (key, count, max) in [
+        (Key::KeyCount, spec.key_count, MAX_KEYS),
+        (Key::MaxTxnLength, spec.max_txn_length, MAX_TXN_LENGTH),
+    ] {
+        if let Some(count) = count.filter(|&count| count > max) {
+            let reason = format!("expected at most {max}");
+            return Err(UsageError::invalid_value(key, count, reason));
+        }
+    }
+
+    if let Some(TopologyChoice::Shape(shape)) = spec.topology() {
+        shape
+            .check_links(nodes, MAX_LINKS)
+            .map_err(|error| UsageError::invalid(Key::Topology, error))?;
+    }
+    Ok(())
 }
 
 fn check_target(spec: &RunSpec, harness: &Harness) -> Result<(), UsageError> {

@@ -18,6 +18,9 @@ use crate::suite::Expectation;
 
 const SEED_FORMS: &str = r#"a count, an array of seeds, or a range such as "1..=20""#;
 
+/// The maximum number of runs per seed.
+const MAX_REPEAT: u32 = 100_000;
+
 /// Returns the error for a value that was rejected for `reason`.
 pub(super) fn invalid_value<E: de::Error>(text: &str, reason: &dyn Display) -> E {
     // A diagnostic shows an `expected …` clause next to the underlined value.
@@ -52,6 +55,24 @@ pub(super) struct Count(#[schemars(with = "String")] pub u64);
 impl<'de> Deserialize<'de> for Count {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserialize_with(deserializer, parse::count).map(|count| Count(count as u64))
+    }
+}
+
+/// The number of runs per seed.
+#[derive(Clone, Copy, JsonSchema)]
+#[schemars(inline)]
+pub(super) struct Repeat(#[schemars(range(min = 1, max = MAX_REPEAT))] pub u32);
+
+impl<'de> Deserialize<'de> for Repeat {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let count = i64::deserialize(deserializer)?;
+        match u32::try_from(count) {
+            Ok(count @ 1..=MAX_REPEAT) => Ok(Repeat(count)),
+            _ => {
+                let reason = format!("expected a number of runs from 1 to {MAX_REPEAT}");
+                Err(invalid_value(&count.to_string(), &reason))
+            }
+        }
     }
 }
 

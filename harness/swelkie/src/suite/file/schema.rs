@@ -1,15 +1,13 @@
 //! The JSON Schema of suite files, for editors.
 
-use std::borrow::Cow;
-use std::num::NonZeroU32;
-
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value};
+use std::borrow::Cow;
 use swelkie_spec::{Form, Key, Shorthand};
 
 use super::Document;
-use super::keys::{Count, ExpectKey, PositiveSeconds, SeedsKey};
+use super::keys::{Count, ExpectKey, PositiveSeconds, Repeat, SeedsKey};
 use super::table::{TableKey, TestTable};
 use crate::names;
 
@@ -71,7 +69,7 @@ fn value_schema(key: TableKey, generator: &mut SchemaGenerator) -> Schema {
         TableKey::StressDuration | TableKey::Budget => generator.subschema_for::<PositiveSeconds>(),
         TableKey::Name | TableKey::Needs | TableKey::Added => generator.subschema_for::<String>(),
         TableKey::Seeds => generator.subschema_for::<SeedsKey>(),
-        TableKey::Repeat => generator.subschema_for::<NonZeroU32>(),
+        TableKey::Repeat => generator.subschema_for::<Repeat>(),
         TableKey::Expect => generator.subschema_for::<ExpectKey>(),
     }
 }

@@ -2,7 +2,6 @@
 //! and keys that only suites have.
 
 use std::fmt;
-use std::num::NonZeroU32;
 use std::time::Duration;
 
 use serde::de::{self, DeserializeSeed, MapAccess, Visitor};
@@ -10,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 use swelkie_protocol::diagnostic::{Spanned, did_you_mean};
 use swelkie_spec::{Key, RunSpec};
 
-use super::keys::{Count, ExpectKey, PositiveSeconds, SeedsKey, invalid_value};
+use super::keys::{Count, ExpectKey, PositiveSeconds, Repeat, SeedsKey, invalid_value};
 use crate::names;
 use crate::suite::{Expectation, Seeds, Stress};
 
@@ -87,7 +86,7 @@ pub(super) struct TestTable {
     pub needs: Option<Spanned<String>>,
     stress: Stress,
     seeds: Option<SeedsKey>,
-    repeat: Option<NonZeroU32>,
+    repeat: Option<Repeat>,
     expect: Option<ExpectKey>,
     budget: Option<Duration>,
     added: Option<String>,
@@ -115,7 +114,7 @@ impl TestTable {
             spec: self.spec.or(&defaults.spec),
             stress: self.stress.or(defaults.stress),
             needs: self.needs.as_ref().map(|needs| needs.get_ref().clone()),
-            repeat: self.repeat.or(defaults.repeat).map_or(1, u32::from),
+            repeat: self.repeat.or(defaults.repeat).map_or(1, |repeat| repeat.0),
             expect: expect.map(Expectation::from).unwrap_or_default(),
             budget: self.budget.or(defaults.budget),
             added: self.added.as_ref().or(defaults.added.as_ref()).cloned(),
