@@ -72,7 +72,18 @@ pub(super) fn adapt(definition: Command, program: &OsStr) -> Command {
             .mut_arg(Key::Nodes.name(), |names| {
                 names.help("Run nodes with these names instead of n1 to n5")
             })
+            .mut_arg(Key::MaelstromTiming.name(), allow_false)
+            .mut_arg(Key::RecoveryFixed.name(), allow_false)
     })
+}
+
+/// Lets a `switch` that `maelstrom test` turns on be turned off, as in `--recovery-fixed=false`. The
+/// command that reproduces a run of `maelstrom suite` needs that.
+fn allow_false(switch: Arg) -> Arg {
+    switch
+        .num_args(0..=1)
+        .require_equals(true)
+        .value_name("BOOL")
 }
 
 /// The ignored Maelstrom flags that were passed on the command line.

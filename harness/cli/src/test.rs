@@ -3,14 +3,13 @@
 use std::path::Path;
 
 use anyhow::Result;
-use swelkie::internal::{Plan, is_maelstrom_alias, postpone_html};
+use swelkie::internal::{Plan, is_maelstrom_alias, maelstrom_switches, postpone_html};
 use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::{results_line, results_text, verdict_line};
 use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::store;
-use swelkie_workloads::FinalState;
 
 use crate::arguments::TestArguments;
 use crate::error::{error_message, exit_status};
@@ -55,12 +54,10 @@ fn run_and_report(
         spec.set_nodes(maelstrom::DEFAULT_NODES.map(String::from).into());
     }
 
-    // Scripts compare `msgs-per-op` with a limit, so count messages for as long as Maelstrom does.
-    // In the other workloads, Maelstrom has no final reads, or repeats them.
-    let reads_once = spec.workload_properties().final_state == Some(FinalState::PerNode);
-    let needs_repeated_reads = spec.agreement.is_some() || spec.recovery().limits.is_some();
-    if harness.maelstrom_files && reads_once && !needs_repeated_reads {
-        spec.recovery_fixed.get_or_insert(true);
+    if harness.maelstrom_files {
+        for (_, switch) in maelstrom_switches(&mut spec) {
+            switch.get_or_insert(true);
+        }
     }
 
     let result = match arguments.sweep_seeds(spec.seed().0, 1) {

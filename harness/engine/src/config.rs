@@ -119,6 +119,9 @@ pub struct EngineOptions {
     pub ends_at_violation: bool,
     /// `true` to send most requests to the nodes that did not refuse their last one.
     pub sticky_clients: bool,
+    /// `true` to reproduce Maelstrom's timing, in which the clients take turns, and each recipient
+    /// takes one message at a time.
+    pub maelstrom_timing: bool,
     /// `true` to empty a node's data directory when it restarts.
     pub wipe: bool,
     /// The maximum number of copies of one message in flight from one node to another. Exceeding it
@@ -181,6 +184,7 @@ impl Default for EngineOptions {
             stops_early: false,
             ends_at_violation: false,
             sticky_clients: false,
+            maelstrom_timing: false,
             wipe: false,
             storm_limit: crate::storm::DEFAULT_LIMIT,
             spawn_limit: 32,

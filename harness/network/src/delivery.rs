@@ -6,7 +6,7 @@
 use rustc_hash::FxHashSet;
 
 use crate::fault::{FaultId, Filter};
-use crate::links::Links;
+use crate::links::{Endpoint, Links};
 use crate::packet::InFlight;
 
 #[derive(Clone, Debug)]
@@ -99,6 +99,12 @@ impl DeliveryFaults {
             .chain(&self.partitions)
             .find(|fault| fault.id == id)
             .map(|fault| fault.affected)
+    }
+
+    /// Returns `true` if a hold or a partition is active on the link, whatever its filter selects.
+    pub(crate) fn is_active_on(&self, src: Endpoint, dest: Endpoint) -> bool {
+        let mut faults = self.holds.iter().chain(&self.partitions);
+        faults.any(|fault| fault.links.contains(src, dest))
     }
 
     /// Returns `true` if a hold covers the message.

@@ -29,7 +29,7 @@
 //! Call [`Network::send`] at the time a message is written. Call [`Network::poll`] until it returns
 //! `None`, no later than [`Network::next_deadline`]. Messages arrive ordered by due time, and ties
 //! arrive in the order they were sent. Variable latency can therefore reorder messages, unless
-//! [`NetworkSettings::fifo`] is set.
+//! [`NetworkSettings::fifo`] is set. [`Network::use_inboxes`] selects Maelstrom's order instead.
 //!
 //! Before starting or ending a fault, poll all messages that were due earlier. Messages due at
 //! exactly that time may be polled before or after the change. The engine changes faults first.
@@ -62,6 +62,7 @@
 
 mod delivery;
 mod fault;
+mod inbox;
 mod latency;
 mod links;
 mod ordering;
@@ -77,6 +78,7 @@ use rand::distr::Bernoulli;
 use swelkie_protocol::{Rng, Seed, Time};
 
 use delivery::DeliveryFaults;
+use inbox::{Admission, Inboxes};
 use ordering::LinkOrder;
 use packet::InFlight;
 use sending::{Outgoing, Route, SendEffect, SendFaults};
@@ -155,6 +157,8 @@ pub struct Network<P, F = Unfiltered> {
     held: Vec<(Time, InFlight<P>)>,
     /// `None` unless links keep their order.
     order: Option<LinkOrder<P>>,
+    /// `None` unless recipients take one message at a time.
+    inboxes: Option<Inboxes<P>>,
     send_faults: SendFaults,
     delivery_faults: DeliveryFaults,
     /// The number of messages affected by each fault that has ended.
@@ -205,12 +209,20 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             queue: Queue::default(),
             held: Vec::new(),
             order: settings.fifo.then(LinkOrder::new),
+            inboxes: None,
             send_faults: SendFaults::default(),
             delivery_faults: DeliveryFaults::default(),
             affected_by_ended: BTreeMap::new(),
             seed,
             filter,
         }
+    }
+
+    /// Makes each recipient take one message at a time, as in Maelstrom. It takes the message that is
+    /// due first, and receives nothing else until that message has arrived. Messages that a fault
+    /// affects neither wait nor block. Call this before the first message is sent.
+    pub fn use_inboxes(&mut self) {
+        self.inboxes = Some(Inboxes::new());
     }
 
     /// Returns the filter.
@@ -237,6 +249,9 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         if let Some(order) = &mut self.order {
             order.clear();
         }
+        if let Some(inboxes) = &mut self.inboxes {
+            inboxes.clear();
+        }
 
         self.send_faults.reset(seed);
         self.delivery_faults.reset();
@@ -256,9 +271,9 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         // The base latency is drawn even if a fault discards it, so that faults never change the
         // latencies of other messages.
         let latency = link.latency.sample(&mut link.rng);
+        let usual_due = Time(now.0.saturating_add(latency));
         if self.send_faults.is_empty() {
-            let due = Time(now.0.saturating_add(latency));
-            return self.follow_route(Route::Once(due), packet);
+            return self.follow_route(Route::Once(usual_due), usual_due, packet);
         }
 
         self.send_faults.select(&packet, &mut self.filter);
@@ -270,16 +285,17 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             sampler: &link.latency,
             latency,
         });
-        self.follow_route(route, packet)
+        self.follow_route(route, usual_due, packet)
     }
 
-    /// Queues as many copies of `packet` as its `route` has.
+    /// Queues as many copies of `packet` as its `route` has. `usual_due` is the time at which the
+    /// packet would be due without any fault.
     #[inline]
-    fn follow_route(&mut self, route: Route, packet: Packet<P>) -> SendOutcome {
+    fn follow_route(&mut self, route: Route, usual_due: Time, packet: Packet<P>) -> SendOutcome {
         match route {
             Route::Lost(fault) => SendOutcome::Lost(fault),
             Route::Once(due) => {
-                self.enqueue(due, packet, false);
+                self.enqueue(due, usual_due, packet, false);
                 SendOutcome::Queued
             }
             Route::Twice {
@@ -287,8 +303,8 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                 due,
                 copy_due,
             } => {
-                self.enqueue(due, packet.clone(), true);
-                self.enqueue(copy_due, packet, true);
+                self.enqueue(due, usual_due, packet.clone(), true);
+                self.enqueue(copy_due, usual_due, packet, true);
                 SendOutcome::Duplicated(fault)
             }
         }
@@ -297,7 +313,13 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     /// Returns the next message that is delivered or dropped at or before `now`.
     pub fn poll(&mut self, now: Time) -> Option<Arrival<P>> {
         loop {
-            let (due, message) = self.queue.pop(now)?;
+            let (due, mut message) = self.queue.pop(now)?;
+            if message.uses_inbox {
+                match self.pass_inbox(now, due, message) {
+                    Some(admitted) => message = admitted,
+                    None => continue,
+                }
+            }
 
             // Apply the holds first. A held message is checked against the partitions only when it
             // is released.
@@ -323,6 +345,25 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                 Some(fault) => Arrival::Dropped { packet, fault },
                 None => Arrival::Delivered { packet, due },
             });
+        }
+    }
+
+    /// Returns `message` if it is its turn to arrive. Otherwise the message stays in flight.
+    fn pass_inbox(&mut self, now: Time, due: Time, message: InFlight<P>) -> Option<InFlight<P>> {
+        let inboxes = self.inboxes.as_mut();
+        let inboxes = inboxes.expect("a message uses an inbox only if there are inboxes");
+        match inboxes.admit(now, due, message) {
+            Admission::Now { message, successor } => {
+                if let Some((next_due, next)) = successor {
+                    self.queue.push(next_due, next);
+                }
+                Some(message)
+            }
+            Admission::Later(ready, message) => {
+                self.queue.push(ready, message);
+                None
+            }
+            Admission::Waiting => None,
         }
     }
 
@@ -435,7 +476,8 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     pub fn packets(&self) -> impl Iterator<Item = &Packet<P>> {
         let held = self.held.iter().map(|(_, message)| &message.packet);
         let blocked = self.order.iter().flat_map(LinkOrder::waiting);
-        held.chain(blocked).chain(self.queued())
+        let in_inboxes = self.inboxes.iter().flat_map(Inboxes::waiting);
+        held.chain(blocked).chain(in_inboxes).chain(self.queued())
     }
 
     /// Iterates over the messages in flight that are neither held nor blocked by an earlier
@@ -451,24 +493,37 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     pub fn drain(&mut self) -> Vec<(Time, Packet<P>)> {
         self.in_flight = InFlightTotals::default();
         let queued = std::iter::from_fn(|| self.queue.pop(Time::MAX));
-        let blocked = self
-            .order
-            .as_mut()
-            .map(LinkOrder::clear)
-            .unwrap_or_default();
+        let on_links = self.order.iter_mut().flat_map(LinkOrder::clear);
+        let blocked = on_links.chain(self.inboxes.iter_mut().flat_map(Inboxes::clear));
         let messages = self.held.drain(..).chain(blocked).chain(queued);
         messages
             .map(|(due, message)| (due, message.packet))
             .collect()
     }
 
-    fn enqueue(&mut self, due: Time, packet: Packet<P>, duplicated: bool) {
+    fn enqueue(&mut self, due: Time, usual_due: Time, packet: Packet<P>, duplicated: bool) {
         self.in_flight.messages += 1;
         self.in_flight.bytes += u64::from(packet.size);
         if let Some(order) = &mut self.order {
             order.push(&packet);
         }
-        self.queue.push(due, InFlight { packet, duplicated });
+
+        let mut uses_inbox = false;
+        if let Some(inboxes) = &mut self.inboxes
+            && due == usual_due
+            && !duplicated
+            && !self.delivery_faults.is_active_on(packet.src, packet.dest)
+        {
+            inboxes.push(due, &packet);
+            uses_inbox = true;
+        }
+
+        let message = InFlight {
+            packet,
+            duplicated,
+            uses_inbox,
+        };
+        self.queue.push(due, message);
     }
 
     /// Removes a message that has left the queue from the in-flight totals.

@@ -23,4 +23,6 @@ pub(crate) struct InFlight<P> {
     pub(crate) packet: Packet<P>,
     /// `true` if this message has a duplicate, or is one.
     pub(crate) duplicated: bool,
+    /// `true` if the message has yet to pass through its recipient's [inbox](crate::inbox).
+    pub(crate) uses_inbox: bool,
 }

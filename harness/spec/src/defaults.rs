@@ -433,6 +433,7 @@ impl RunSpec {
             majority_phase: self.availability().contains(&Availability::Majority),
             stops_early: !self.run_to_end(),
             sticky_clients: self.sticky_clients == Some(true),
+            maelstrom_timing: self.maelstrom_timing == Some(true),
             wipe: self.wipe == Some(true),
             spares: self.spares.unwrap_or(0),
             restart: self.restart == Some(true),

@@ -333,6 +333,10 @@ options! {
     /// drop messages
     Fifo("fifo") => fifo: bool = SWITCH;
 
+    /// Reproduce Maelstrom's timing, which lowers the measured latency of broadcasts: the clients take
+    /// turns, and a request waits for the first message that is on its way to the same node
+    MaelstromTiming("maelstrom-timing") => maelstrom_timing: bool = SWITCH;
+
     /// With --sim, give programs real sockets on this machine instead of simulated ones; no fault
     /// affects them, and the run is not reproducible
     HostNetwork("host-network") => host_network: bool = SWITCH;

@@ -96,6 +96,7 @@ mod harness;
 mod host;
 mod inputs;
 mod interrupt;
+mod maelstrom;
 #[doc(hidden)]
 pub mod names;
 mod plan;
@@ -148,6 +149,7 @@ pub mod internal {
     pub use crate::environment::Environment;
     pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER, is_maelstrom_alias};
     pub use crate::interrupt::Interrupt;
+    pub use crate::maelstrom::maelstrom_switches;
     pub use crate::plan::{Plan, ValueLabels, check_models, model_program, node_command};
     pub use crate::run::postpone_html;
     pub use crate::stored::{

@@ -107,6 +107,7 @@ fn help(key: Key) -> Help {
         Key::Loss => Help::long(NETWORK).number("SHARE"),
         Key::ClientLatency => Help::long(NETWORK).number("TIME"),
         Key::Fifo => Help::long(NETWORK),
+        Key::MaelstromTiming => Help::long(NETWORK),
         Key::HostNetwork => Help::long(NETWORK),
         Key::Nemesis => Help::short(FAULTS).value("KINDS"),
         Key::NemesisInterval => Help::short(FAULTS).number("TIME"),

@@ -160,7 +160,7 @@ prop_compose! {
         nemesis in list(select(FaultKind::ALL.to_vec())),
         (nemesis_interval, disk_latency) in (maybe(duration()), maybe(duration())),
         faults in maybe(prop_oneof![path(), Just("-".into())].prop_map(|path| InputFile::new(path).into())),
-        (fifo, explore, host_network) in (switch(), switch(), switch()),
+        (fifo, maelstrom_timing, explore, host_network) in (switch(), switch(), switch(), switch()),
         start in maybe(40_000_000_000_000_000..7_000_000_000_000_000_000_u64),
         seed in any::<u64>(),
     ) -> RunSpec {
@@ -168,7 +168,7 @@ prop_compose! {
             start_date: start.map(|nanos| SystemTime::UNIX_EPOCH + Duration::from_nanos(nanos)),
             seed: Some(Seed(seed)),
             latency, latency_dist, loss, client_latency, nemesis,
-            nemesis_interval, disk_latency, faults, fifo, explore, host_network,
+            nemesis_interval, disk_latency, faults, fifo, maelstrom_timing, explore, host_network,
             ..RunSpec::default()
         }
     }

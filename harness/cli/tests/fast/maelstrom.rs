@@ -207,8 +207,8 @@ fn log_ends_with_results_and_verdict() {
 fn links_of_failed_sweep_lead_to_failing_run() {
     let flags = "-w broadcast --builtin flood --sim --time-limit 2 --nemesis partition \
                  --nemesis-interval 8 --seed";
-    maelstrom(&format!("{flags} 51"), 0);
-    let directory = maelstrom(&format!("{flags} 50 --stress-count 2"), 1);
+    maelstrom(&format!("{flags} 52"), 0);
+    let directory = maelstrom(&format!("{flags} 51 --stress-count 2"), 1);
     for link in ["latest", "broadcast/latest", "current"] {
         let path = directory.path().join(format!("store/{link}/results.edn"));
         let results = fs::read_to_string(path).unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use swelkie_protocol::{Rng, Time};
 
-use crate::config::Rate;
+use crate::config::{Config, Rate};
 
 /// The delay before an unthrottled generator tries again when it could not send a request.
 /// Unthrottled means `Rate::Max`.
@@ -26,16 +26,19 @@ pub(crate) struct Pacer {
     next_invocation: Time,
     /// The last time at which no client was ready to invoke an operation.
     last_busy: Time,
+    /// The slot whose turn is next, or `None` if the slots are chosen at random.
+    next_turn: Option<usize>,
 }
 
 impl Pacer {
     /// Creates a pacer that has not started.
-    pub(crate) fn new(rate: Rate, rng: Rng) -> Pacer {
+    pub(crate) fn new(config: &Config) -> Pacer {
         Pacer {
-            rate,
-            rng,
+            rate: config.rate,
+            rng: config.seed.fork("arrivals"),
             next_invocation: Time::MAX,
             last_busy: Time::ZERO,
+            next_turn: config.options.maelstrom_timing.then_some(0),
         }
     }
 
@@ -78,7 +81,15 @@ impl Pacer {
     pub(crate) fn choose_slot(&mut self, free: &[usize], preferred: &[usize]) -> usize {
         let is_sticky = !preferred.is_empty() && self.rng.random_bool(STICKINESS);
         let slots = if is_sticky { preferred } else { free };
-        slots[self.choose_client(slots.len())]
+        let Some(turn) = self.next_turn else {
+            return slots[self.choose_client(slots.len())];
+        };
+
+        // Take the first slot from `turn` on, and start over after the last slot.
+        let next = slots.iter().min_by_key(|&&slot| (slot < turn, slot));
+        let slot = *next.expect("a slot should be free");
+        self.next_turn = Some(slot + 1);
+        slot
     }
 
     /// Schedules the operation after the one that was due. `is_in_flight` is `false` if that one

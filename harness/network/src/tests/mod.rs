@@ -9,6 +9,7 @@ use swelkie_testing::test_size;
 use super::*;
 
 mod composition;
+mod inbox;
 mod model;
 mod ordering;
 mod sending;

@@ -4,7 +4,7 @@
 //! ```text
 //! test          result  metric                  measured     limit
 //! 3d efficient  FAILED  messages per operation      31.2      < 30  not met
-//!                       median latency            294 ms  < 450 ms
+//!                       median latency            294 ms  < 400 ms
 //! ```
 
 use itertools::Itertools as _;

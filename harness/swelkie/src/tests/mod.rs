@@ -15,5 +15,6 @@ mod patience;
 mod recovery;
 mod requirements;
 mod storms;
+mod timing;
 mod trials;
 mod unanswered;
