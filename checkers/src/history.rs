@@ -51,8 +51,8 @@ pub enum Outcome {
 pub enum Phase {
     /// The period with client load and faults.
     Main,
-    /// A round of final reads that a later round superseded. These reads are excluded from
-    /// statistics, but the values they returned still count as observed.
+    /// A round of final reads that a later round superseded. These reads are excluded from the
+    /// statistics of operations, but what they returned or lacked still counts as observed.
     Recovery,
     /// The last round of final reads, which determines the final state of each node.
     Final,

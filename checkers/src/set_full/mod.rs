@@ -1,9 +1,9 @@
 //! Jepsen's `set-full` analysis, which Maelstrom uses for broadcast and g-set. Reported for
 //! comparison with [`set`](crate::set).
 //!
-//! The reads of all nodes are pooled and ordered by invocation. Among the reads that completed
-//! after a value's add was invoked, the analysis considers the last one that contains the value and
-//! the last one that omits it:
+//! The successful reads of all nodes and all phases are pooled and ordered by invocation. Among the
+//! reads that completed after a value's add was invoked, the analysis considers the last one that
+//! contains the value and the last one that omits it:
 //!
 //! ```text
 //!   add v  |---|ok                          known: v was acknowledged, or a read returned it
@@ -48,15 +48,15 @@ mod resolution;
 use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Nanos, Outcome, Phase, Value};
+use crate::history::{History, Nanos, Outcome, Value};
 use crate::index::Index;
 use crate::metrics::{Metric, Metrics, ORDER_STATISTICS};
 use crate::set::{ARRIVED_LATENCY, Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
 use crate::verdict::{StaleRead, Validity, Verdict};
 
-pub use resolution::Resolution;
 pub(crate) use resolution::measure_read_gap;
+pub use resolution::{Resolution, workload_of_latency};
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -107,7 +107,7 @@ pub(crate) struct Latency {
     stale_read: Option<StaleRead>,
 }
 
-/// Runs the `set-full` analysis on the main phase and the last round of final reads.
+/// Runs the `set-full` analysis without restricted audiences.
 #[cfg(test)]
 pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
     let unrestricted = Audiences::default();
@@ -189,8 +189,8 @@ fn states_after_adds(history: &History, rules: &Rules) -> Vec<ValueState> {
     states
 }
 
-/// A scan over the reads of one node. Each read outside [`Phase::Recovery`] has a *position*,
-/// and a value is present or absent over contiguous ranges of positions.
+/// A scan over the reads of one node. Each read has a *position*, and a value is present or absent
+/// over contiguous ranges of positions.
 struct NodeScan {
     /// The completion time of the read at each position.
     completed: Vec<Nanos>,
@@ -231,9 +231,7 @@ impl NodeScan {
             for &value in &read.diff.repeated {
                 states[value as usize].duplicated = true;
             }
-            if read.operation.phase != Phase::Recovery {
-                self.assign_position(&read);
-            }
+            self.assign_position(&read);
         }
 
         // End the last range of every value.

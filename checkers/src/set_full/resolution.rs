@@ -12,7 +12,7 @@ use swelkie_protocol::units::short_duration;
 
 use crate::history::{History, Nanos, Outcome, Phase};
 use crate::metrics::{Metric, Metrics};
-use crate::set::Rules;
+use crate::set::{ARRIVED_LATENCY, Rules};
 
 /// The precision with which reads measure a latency. It is the median time between the successful
 /// reads of the main phase, on any nodes, or their median duration if that is longer.
@@ -28,12 +28,17 @@ impl Resolution {
     /// Returns the resolution of the metric `name`, or `None` if that is not a stable latency.
     #[must_use]
     pub fn of(name: &str, metrics: &Metrics) -> Option<Resolution> {
-        let (prefix, _) = name.split_once(".stable-latency")?;
+        Some(Resolution::of_workload(workload_of_latency(name)?, metrics))
+    }
+
+    /// Returns the resolution of the reads of the set workload whose metrics start with `prefix`.
+    #[must_use]
+    pub fn of_workload(prefix: &str, metrics: &Metrics) -> Resolution {
         let gap = match metrics.get(&metric_name(prefix)) {
             Some(Metric::Duration(gap)) => Some(gap),
             _ => None,
         };
-        Some(Resolution { gap })
+        Resolution { gap }
     }
 
     /// Returns `true` if reads were frequent enough to notice a latency of this length.
@@ -56,6 +61,15 @@ impl fmt::Display for Resolution {
             None => f.write_str("fewer than two reads succeeded under load"),
         }
     }
+}
+
+/// Returns the workload's prefix if the metric `name` is a stable latency, of all values or of those
+/// that arrived.
+#[must_use]
+pub fn workload_of_latency(name: &str) -> Option<&str> {
+    let (prefix, rest) = name.split_once('.')?;
+    let distribution = rest.split('.').next()?;
+    matches!(distribution, "stable-latency" | ARRIVED_LATENCY).then_some(prefix)
 }
 
 pub(super) fn metric_name(prefix: &str) -> String {

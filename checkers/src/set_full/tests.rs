@@ -1,8 +1,9 @@
-//! Tests the `set-full` analysis on handwritten histories and against a port of Jepsen's fold.
+//! Tests the `set-full` analysis on fixed histories and against a port of Jepsen's fold.
 
 use proptest::prelude::*;
 
 use super::*;
+use crate::history::Phase;
 use crate::testing::{HistoryBuilder, Span, fail, info, ms, ok};
 
 const RULES: Rules = Rules::G_SET;
@@ -28,7 +29,7 @@ fn stable_latency_ends_at_last_absent_read() {
     builder.add(0, 0, ok(0, 5));
     builder.read(1, Phase::Main, ok(20, 21), &[]);
     builder.read(0, Phase::Main, ok(30, 31), &[0]);
-    // Maelstrom has no recovery rounds, so this read is ignored.
+    // The reads of the recovery count too.
     builder.read(1, Phase::Recovery, ok(40, 41), &[]);
     builder.read(1, Phase::Final, ok(50, 51), &[0]);
     let summary = analyze_history(&builder);
@@ -38,7 +39,7 @@ fn stable_latency_ends_at_last_absent_read() {
             summary.stale_count,
             stable_nanos(&summary)
         ),
-        (1, 1, vec![ms(15)])
+        (1, 1, vec![ms(35)])
     );
     assert_eq!(summary.validity(), Validity::Valid);
 }
@@ -154,7 +155,7 @@ fn naive(builder: &HistoryBuilder) -> (usize, usize, usize, Vec<Nanos>) {
             }
             Event::Complete(index) => {
                 let operation = &history.operations[index];
-                if operation.outcome != Outcome::Ok || operation.phase == Phase::Recovery {
+                if operation.outcome != Outcome::Ok {
                     continue;
                 }
                 if let Value::Interned(value) = operation.input {

@@ -245,6 +245,8 @@ pub struct Recovery {
     pub fixed: bool,
     /// The user's limits on times that the reads measure, if there are any.
     pub limits: Option<MeasuredLimits>,
+    /// The longest of the user's limits on a stable latency, or zero if there is none.
+    pub stable_latency_limit: Duration,
 }
 
 /// The period after the main phase in which limits such as `time.recovery < 5s` can expire.

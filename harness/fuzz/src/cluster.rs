@@ -146,6 +146,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
             timeout: Duration::from_millis(200),
             fixed: false,
             limits: None,
+            stable_latency_limit: Duration::ZERO,
         },
         agreement: Duration::ZERO,
         network: NetworkConfig {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use swelkie_checkers::assertion::{Assertion, Operand};
 use swelkie_checkers::availability::Availability;
+use swelkie_checkers::set_full::workload_of_latency;
 use swelkie_checkers::transactions::REPLICATED;
 use swelkie_engine::{EngineOptions, MeasuredLimits, Rate, Recovery};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
@@ -333,7 +334,20 @@ impl RunSpec {
             timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
             fixed: self.recovery_fixed == Some(true) || must_wait,
             limits: self.limits_measured_by_reads(),
+            stable_latency_limit: self.stable_latency_limit(),
         }
+    }
+
+    /// Returns the longest limit on a stable latency, or zero if there is none.
+    fn stable_latency_limit(&self) -> Duration {
+        let limits = self
+            .parsed_assertions()
+            .filter(|assertion| workload_of_latency(assertion.name()).is_some())
+            .filter_map(|assertion| match assertion.limit().operand() {
+                Operand::Time(nanos) => Some(Duration::from_nanos(nanos as u64)),
+                Operand::Plain(_) | Operand::Percent(_) => None,
+            });
+        limits.max().unwrap_or_default()
     }
 
     /// Returns the limits on the metrics that the reads of the recovery phase measure.

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use crate::config::MeasuredLimits;
+use crate::config::Recovery;
 
 pub(super) const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between quick reads.
@@ -44,6 +44,9 @@ pub(super) struct Timetable {
     agreement: Duration,
     /// The period in which the user's limits expire. It is empty if there are none.
     limits: Range<Time>,
+    /// The time by which every value has been known for as long as the limits on the stable latency
+    /// allow.
+    stable_by: Time,
     /// The wait before the next quick round.
     backoff: Duration,
     /// The total length of the pauses so far.
@@ -58,13 +61,14 @@ impl Timetable {
     pub(super) fn new(
         period: Range<Time>,
         agreement: Duration,
-        limits: Option<MeasuredLimits>,
+        config: Recovery,
         end_of_load: Time,
     ) -> Timetable {
-        let limits = limits.map_or(Time::ZERO..Time::ZERO, |limits| {
+        let limits = config.limits.map_or(Time::ZERO..Time::ZERO, |limits| {
             end_of_load + limits.earliest..period.start + limits.latest
         });
         Timetable {
+            stable_by: period.start + config.stable_latency_limit,
             period,
             agreement,
             limits,
@@ -117,6 +121,13 @@ impl Timetable {
             return Some(soon);
         }
 
+        // A stable latency ends at the last read that lacks a value, so a pause would hide the rest
+        // of it. Read until a value that is still missing exceeds the limit, even if that takes
+        // longer than the recovery time.
+        if round.start < self.stable_by {
+            return Some(soon);
+        }
+
         // The pauses grow, so that a longer recovery also helps a node with a longer timer.
         let remaining = self.recovery_time() - self.paused;
         let mut pause = MIN_PAUSE.max(self.paused);
@@ -157,6 +168,7 @@ impl Timetable {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::MeasuredLimits;
 
     /// Returns the pauses in seconds of nodes that never catch up.
     fn pauses(recovery: u64, limit: Option<u64>) -> Vec<u64> {
@@ -165,7 +177,13 @@ mod tests {
             earliest: limit,
             latest: limit,
         });
-        let mut timetable = Timetable::new(period, Duration::MAX, limits, Time::ZERO);
+        let config = Recovery {
+            timeout: Duration::from_secs(recovery),
+            fixed: false,
+            limits,
+            stable_latency_limit: Duration::ZERO,
+        };
+        let mut timetable = Timetable::new(period, Duration::MAX, config, Time::ZERO);
 
         let mut pauses = Vec::new();
         let mut now = Time::ZERO;

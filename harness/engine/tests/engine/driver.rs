@@ -105,6 +105,7 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
             timeout: Duration::from_secs(10),
             fixed: false,
             limits: None,
+            stable_latency_limit: Duration::ZERO,
         },
         agreement: Duration::ZERO,
         network: NetworkConfig {
