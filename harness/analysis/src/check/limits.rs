@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::assertion::Assertion;
-use swelkie_checkers::{Anomaly, History, Metric, StaleRead, Validity, Verdict};
-use swelkie_engine::FinishedRun;
+use swelkie_checkers::assertion::{Assertion, Operand};
+use swelkie_checkers::set_full::Resolution;
+use swelkie_checkers::{Anomaly, History, Metric, Metrics, Nanos, StaleRead, Validity, Verdict};
+use swelkie_engine::{FaultRecord, FinishedRun};
 use swelkie_protocol::text::short;
 use swelkie_store::{KeyMetric, is_propagation_metric};
 
+use super::metrics::RECOVERY_TIME;
 use super::{JournalAnalysis, circumstances};
 
 /// Evaluates `assertion` on the metrics of `found`.
@@ -22,6 +24,9 @@ pub(super) fn check(
     journal: &JournalAnalysis,
 ) -> Result<(), (Validity, Anomaly)> {
     let Err((validity, mut anomaly)) = assertion.evaluate(&found.metrics) else {
+        if assertion.name() == RECOVERY_TIME {
+            return check_recovery_was_observed(run, assertion, &found.metrics);
+        }
         return Ok(());
     };
     anomaly.scope.period = circumstances::until(run, run.milestones.end);
@@ -66,6 +71,8 @@ pub(super) fn check(
         let value = history.values.text(value);
         anomaly.value = Some(value.to_owned());
         sentences.push(format!("Value {} took that long", short(value)));
+    } else if assertion.name() == RECOVERY_TIME {
+        sentences.extend(describe_recovery(run, &found.metrics));
     } else if metric == Some(KeyMetric::MessagesPerOperation) {
         sentences.extend(propagation.and_then(|paths| paths.describe_messages(&found.metrics)));
     }
@@ -73,6 +80,56 @@ pub(super) fn check(
         let _ = write!(anomaly.text, ". {sentence}");
     }
     Err((validity, anomaly))
+}
+
+/// Checks that the reads could have noticed a catch-up that breaks a limit on `time.recovery`.
+///
+/// After a fault that ends early, only the workload's reads show whether a node is behind. If the
+/// node is not read in time, the measured time is zero.
+#[expect(clippy::result_large_err, reason = "a run has few limits")]
+fn check_recovery_was_observed(
+    run: &FinishedRun,
+    assertion: &Assertion,
+    metrics: &Metrics,
+) -> Result<(), (Validity, Anomaly)> {
+    let limit = assertion.limit();
+    let Some(fault) = FaultRecord::last_ended(&run.faults) else {
+        return Ok(());
+    };
+    let (Some(catch_up), Operand::Time(bound)) = (fault.catch_up, limit.operand()) else {
+        return Ok(());
+    };
+    let longest = Metric::Duration(catch_up.at_most.unwrap_or(Nanos::MAX));
+    if fault.end >= run.milestones.healed || limit.holds_for(longest) {
+        return Ok(());
+    }
+
+    // The resolution is the time between the reads of any nodes, but a single node may be behind.
+    let resolution = Resolution::of_workload(run.workload.name(), metrics);
+    let advice = if run.operations_until.is_some() {
+        "let the operations continue after the fault"
+    } else if !resolution.resolves(bound as Nanos / run.frontends.len() as Nanos) {
+        "try a higher --rate"
+    } else {
+        return Ok(());
+    };
+    Err(assertion.undecided(format!(
+        "too few reads show when the nodes caught up after {} ({catch_up}); {advice}",
+        short(&fault.name)
+    )))
+}
+
+/// Names the fault from whose end `time.recovery` counts, unless it counts from the final heal.
+fn describe_recovery(run: &FinishedRun, metrics: &Metrics) -> Option<String> {
+    let fault = FaultRecord::last_ended(&run.faults)?;
+    let since_fault = fault.catch_up?.at_least;
+    let is_measured = metrics.get(RECOVERY_TIME) == Some(Metric::Duration(since_fault));
+    (is_measured && since_fault > 0).then(|| {
+        format!(
+            "That long after {} ended, a read still lacked a value that had been acknowledged by then",
+            short(&fault.name)
+        )
+    })
 }
 
 /// Describes the stale read behind a stable latency, which is the time until every read returns a

@@ -5,10 +5,13 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Metric, Metrics, Phase};
-use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::{majorities, progress};
+
+/// The name of the metric for the time that the nodes took to catch up after the faults.
+pub(super) const RECOVERY_TIME: &str = "time.recovery";
 
 /// Nodes count as having stopped gossiping once they have been silent for this long. This is longer
 /// than most gossip intervals. It is shorter than the 2 s for which a live run continues by default
@@ -118,9 +121,13 @@ fn set_times(run: &FinishedRun, metrics: &mut Metrics) {
     if let Some(zero) = milestones.zero {
         metrics.set("time.startup", Metric::Duration(zero.nanos()));
     }
-    if let (Some(healed), Some(recovered)) = (milestones.healed, milestones.recovered) {
-        let span = recovered.nanos() - healed.nanos();
-        metrics.set("time.recovery", Metric::Duration(span));
+    if let Some(since_heal) = milestones.recovery_time() {
+        // The faults may have ended, and the nodes have caught up, long before the final heal.
+        let last_fault = FaultRecord::last_ended(&run.faults);
+        let catch_up = last_fault.and_then(|fault| fault.catch_up);
+        let since_fault = catch_up.map_or(0, |catch_up| catch_up.at_least);
+        let longer = since_fault.max(since_heal.as_nanos() as u64);
+        metrics.set(RECOVERY_TIME, Metric::Duration(longer));
     }
     if let Some(time) = majorities::longest_outage(run) {
         metrics.set("time.longest-outage", Metric::Duration(time));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::set::CatchUp;
 use swelkie_faults::{FaultKind, Origin, Scope};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::{Damage, FailedCall, Intact, Time};
@@ -44,6 +45,9 @@ pub struct FaultRecord {
     /// The indices of the nodes that a process fault affected.
     #[serde(skip)]
     pub affected_nodes: BTreeSet<usize>,
+    /// The time that the nodes took to catch up after the fault's end, if the workload spreads values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub catch_up: Option<CatchUp>,
     /// `true` for a link fault.
     pub on_links: bool,
     /// `true` if the schedule allows the fault to have no effect.
@@ -74,10 +78,20 @@ impl FaultRecord {
             end: None,
             affected: 0,
             affected_nodes: BTreeSet::new(),
+            catch_up: None,
             optional: false,
             is_unfired: false,
             notes: Vec::new(),
         }
+    }
+
+    /// Returns the fault that ended last, among the `faults` that affected something.
+    #[must_use]
+    pub fn last_ended(faults: &[FaultRecord]) -> Option<&FaultRecord> {
+        faults
+            .iter()
+            .filter(|fault| fault.affected > 0 && fault.end.is_some())
+            .max_by_key(|fault| fault.end)
     }
 
     /// Returns the fault's name in the schedule, without the number of the activation.

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use swelkie_analysis::warnings::Coverage;
+use swelkie_checkers::availability::Availability;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::set_full::Resolution;
 use swelkie_checkers::stats;
@@ -14,7 +16,7 @@ use swelkie_protocol::text::{counted, grouped, quantity};
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
 
-use super::format_metric;
+use super::{format_metric, safe};
 
 /// A labeled line of the summary: the label and its text.
 pub(crate) type SummaryLine = (&'static str, String);
@@ -440,11 +442,28 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
 
     let start = if report.faults.is_empty() {
         "the operations ended"
+    } else if report.spec.availability().contains(&Availability::Majority) {
+        "the end of the majority phase"
     } else {
-        "the operations and faults ended"
+        "the time limit"
     };
+
+    // `time.recovery` is the longer of two times, which count from different moments.
+    if let Some(since_heal) = report.milestones.recovery_time()
+        && let Some(fault) = FaultRecord::last_ended(&report.faults)
+        && let Some(catch_up) = fault.catch_up
+        && Duration::from_nanos(catch_up.at_least) > since_heal
+    {
+        facts.push((
+            "caught up",
+            format!("{catch_up} after {} ended", safe(&fault.name)),
+        ));
+        return;
+    }
+
     let text = match report.metrics.get("time.recovery") {
-        Some(Metric::Duration(0)) => format!("as soon as {start}"),
+        Some(Metric::Duration(0)) if report.faults.is_empty() => format!("as soon as {start}"),
+        Some(Metric::Duration(0)) => format!("no later than {start}"),
         Some(duration) => format!("at most {} after {start}", format_metric(duration)),
         // Say nothing if the run is valid although its reads never converged. The checker has then
         // accepted that some replica still lacked data at the end, so "not within" would wrongly

@@ -411,6 +411,32 @@ fn valid_run_is_not_said_to_lack_convergence() {
 }
 
 #[test]
+fn recovery_says_from_when_it_counts() {
+    let mut report = valid();
+    report.milestones.healed = Some(Time(10_000 * MS));
+    report.milestones.recovered = Some(Time(10_412 * MS));
+
+    for (at_least, expected) in [
+        (0, "at most 412 ms after the time limit"),
+        (3000, "3.00 s to 3.05 s after cut ended"),
+    ] {
+        report.faults = vec![FaultRecord {
+            end: Some(Time(3000 * MS)),
+            catch_up: Some(swelkie_checkers::set::CatchUp {
+                at_least: at_least * MS,
+                at_most: Some(3050 * MS),
+            }),
+            ..fault("cut", "partition n4", FaultKind::Partition, 5)
+        }];
+        let text = summary(&report, false);
+        assert!(
+            text.contains(&format!("caught up     {expected}\n")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn throughput_covers_only_the_time_with_operations() {
     let mut report = valid();
     report.spec.rate = Some(swelkie_engine::Rate::Max);

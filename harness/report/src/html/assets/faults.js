@@ -113,8 +113,9 @@ function downtimes(run, endpoint, faults) {
 function findMilestones({ report, end, timeLimit }) {
   const { milestones = {} } = report;
   const limit = milestones.zero_ns + timeLimit;
-  const healed = report.faults?.length > 0 ? milestones.healed_ns : NaN;
-  const milestoneMarks = [[healed, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered by now"]];
+  // The faults may all have ended before the final heal. A permanent kill has no end.
+  const healed = (report.faults ?? []).reduce((latest, fault) => Math.max(latest, fault.end_ns ?? 0), 0);
+  const milestoneMarks = [[milestones.healed_ns == null ? NaN : healed, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered by now"]];
   return milestoneMarks.map(([time, label]) => ({ time, label })).filter(({ time }) => time > 0 && time <= end);
 }
 
