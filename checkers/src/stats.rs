@@ -11,8 +11,9 @@
 //! - `fail.<cause>` and `info.<cause>`, such as `ops.read.fail.timeout`.
 //!
 //! `ops.rate` is the number of main-phase operations per second, from the first invocation to the
-//! last. `ops.follow-up.<cause>` counts the operations that are `ok` although their follow-up request
-//! failed, such as a poll whose commit timed out.
+//! last. A run knows how long that phase lasted, and replaces this estimate. `ops.follow-up.<cause>`
+//! counts the operations that are `ok` although their follow-up request failed, such as a poll whose
+//! commit timed out.
 
 use std::collections::BTreeMap;
 

@@ -44,8 +44,8 @@ struct Window {
     majority: Nodes,
 }
 
-/// Returns the length of the longest outage, or `None` if the main phase had no requests or
-/// the membership was not fixed.
+/// Returns the length of the longest outage, or `None` if the main phase had no requests, the
+/// membership was not fixed, or no majority was ever untouched by faults.
 pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
     requests(run).next()?;
     if !run.membership.is_fixed() {
@@ -57,7 +57,7 @@ pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
     let outages = windows
         .iter()
         .flat_map(|window| gaps(&window.period, &successes));
-    Some(outages.map(|outage| length(&outage)).max().unwrap_or(0))
+    outages.map(|outage| length(&outage)).max()
 }
 
 /// Warns about the longest outage that exceeds the recovery timeout although clients kept trying.
@@ -192,14 +192,11 @@ fn windows_of(run: &FinishedRun) -> Vec<Window> {
         }
     }
 
-    let milestones = &run.milestones;
-    let start = milestones.zero.unwrap_or(Time::MAX).nanos();
-    let mut end = milestones.limit.min(milestones.end);
-    // Stop measuring when the clients stop sending requests.
-    if let (Some(zero), Some(until)) = (milestones.zero, run.operations_until) {
-        end = end.min(zero + until);
-    }
-    windows(&run.quorum, impairments, start..end.nanos())
+    // Measure only while the clients send requests.
+    let Some(Range { start, end }) = run.load_period() else {
+        return Vec::new();
+    };
+    windows(&run.quorum, impairments, start.nanos()..end.nanos())
 }
 
 fn names<'a>(owned: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {

@@ -23,6 +23,7 @@ const SILENCE: Duration = Duration::from_millis(1500);
 pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
     set_message_counts(run, metrics);
     set_messages_per_operation(run, metrics);
+    set_rate(run, metrics);
     set_times(run, metrics);
 
     let crashed: FxHashSet<usize> = run
@@ -109,6 +110,18 @@ fn set_messages_per_operation(run: &FinishedRun, metrics: &mut Metrics) {
     let bytes = Metric::Number(volume.bytes as f64 / operations);
     metrics.set(MESSAGES_PER_OPERATION, messages);
     metrics.set(BYTES_PER_OPERATION, bytes);
+}
+
+/// Relates the operations to the whole time in which the clients could invoke them. The history alone
+/// does not show that time: if all clients end up waiting for replies, it has no later invocation.
+fn set_rate(run: &FinishedRun, metrics: &mut Metrics) {
+    let Some(period) = run.load_period().filter(|period| !period.is_empty()) else {
+        return;
+    };
+    let operations = run.history.operations.iter();
+    let count = operations.filter(|each| each.phase == Phase::Main).count();
+    let seconds = period.end.since(period.start).as_secs_f64();
+    metrics.set("ops.rate", Metric::Number(count as f64 / seconds));
 }
 
 fn set_times(run: &FinishedRun, metrics: &mut Metrics) {

@@ -8,6 +8,7 @@ mod followers;
 mod hangs;
 mod heavy_traffic;
 mod interruption;
+mod limits;
 mod links;
 mod mutations;
 mod observing;

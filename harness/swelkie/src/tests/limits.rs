@@ -1,0 +1,94 @@
+//! Tests that a run meets a limit on a metric only if its records do.
+
+use swelkie_checkers::{Metric, Validity};
+
+use crate::plan::Plan;
+use crate::{Report, RunSpec};
+
+const LATE_PARTITION: &str =
+    "faults.fault = [{ kind = 'partition', targets = 'n4', at = '4700ms', for = '300ms' }]";
+const EARLY_PARTITION: &str =
+    "faults.fault = [{ kind = 'partition', targets = 'n4', at = '1s', for = '2s' }]";
+
+/// Simulates the test that the `keys` of a suite file describe, with a `limit`.
+fn simulate(keys: &str, limit: &str) -> Report {
+    let text = format!("sim = true\nno-store = true\nseed = 1\nassert = ['{limit}']\n{keys}");
+    let spec: RunSpec = toml::from_str(&text).unwrap();
+    Plan::new(&spec).unwrap().run(&mut ()).unwrap()
+}
+
+/// Returns the keys of a broadcast test whose nodes resend a message after `retry`.
+fn retrying(retry: &str, keys: &str) -> String {
+    format!("workload = 'broadcast'\nbuiltin = 'flood-retry:retry={retry}'\n{keys}")
+}
+
+fn millis(report: &Report, name: &str) -> u64 {
+    match report.metrics.get(name) {
+        Some(Metric::Duration(nanos)) => nanos / 1_000_000,
+        other => panic!("{name} is {other:?}"),
+    }
+}
+
+#[test]
+fn stable_latency_counts_the_reads_of_the_recovery() {
+    let keys = format!("time-limit = 5\nrate = 40\n{LATE_PARTITION}");
+    for (retry, limit, validity) in [
+        ("8s", "500ms", Validity::Invalid),
+        // The clients would normally pause before this limit has expired.
+        ("8s", "5s", Validity::Invalid),
+        // This limit is longer than the recovery time.
+        ("14s", "12s", Validity::Invalid),
+        ("8s", "15s", Validity::Valid),
+        ("100ms", "1s", Validity::Valid),
+    ] {
+        let limit = format!("broadcast.stable-latency.max < {limit}");
+        let report = simulate(&retrying(retry, &keys), &limit);
+        assert_eq!(report.validity, validity, "{retry}, {limit}");
+
+        let is_missed = report.anomalies.iter().any(|each| each.metric.is_some());
+        assert_eq!(is_missed, validity == Validity::Invalid, "{retry}, {limit}");
+    }
+}
+
+#[test]
+fn recovery_counts_from_a_fault_that_ends_early() {
+    let keys = format!("time-limit = 10\nrate = 60\n{EARLY_PARTITION}");
+    let slow = simulate(&retrying("3s", &keys), "time.recovery < 2s");
+    assert_eq!(slow.validity, Validity::Invalid);
+    assert!((2000..4500).contains(&millis(&slow, "time.recovery")));
+    assert!(slow.anomalies[0].text.contains("after partition-1 ended"));
+
+    let catch_up = slow.faults[0].catch_up.unwrap();
+    assert!(Some(catch_up.at_least) < catch_up.at_most);
+
+    let fast = simulate(&retrying("100ms", &keys), "time.recovery < 2s");
+    assert_eq!(fast.validity, Validity::Valid);
+}
+
+#[test]
+fn recovery_that_no_read_has_seen_meets_no_limit() {
+    for keys in ["rate = 1", "rate = 60\nfaults.operations-until = '2500ms'"] {
+        let keys = format!("time-limit = 10\n{keys}\n{EARLY_PARTITION}");
+        let report = simulate(&retrying("1s", &keys), "time.recovery < 100ms");
+        assert_ne!(report.validity, Validity::Valid, "{keys}");
+    }
+}
+
+#[test]
+fn rate_includes_the_time_in_which_all_clients_wait() {
+    let keys = "workload = 'echo'\nbuiltin = 'echo'\nnode-count = 1\ntime-limit = 4\nrate = 100\n\
+                faults.fault = [{ kind = 'pause', targets = 'n0', at = '1s' }]";
+    let report = simulate(keys, "ops.rate > 80");
+    assert_eq!(report.validity, Validity::Invalid);
+    let rate = report.metrics.get("ops.rate").unwrap().as_f64();
+    assert!((20.0..30.0).contains(&rate), "{rate}");
+}
+
+#[test]
+fn outage_is_not_measured_if_faults_always_touch_a_majority() {
+    let keys = "workload = 'echo'\nbuiltin = 'echo'\nnode-count = 1\ntime-limit = 2\n\
+                faults.fault = [{ kind = 'pause', targets = 'n0', at = '0s' }]";
+    let report = simulate(keys, "time.longest-outage < 1s");
+    assert_eq!(report.metrics.get("time.longest-outage"), None);
+    assert_eq!(report.validity, Validity::Unknown);
+}
