@@ -86,6 +86,8 @@ fn overridden_keys() -> Vec<Key> {
         Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Topology, Key::Latency,
         Key::Loss, Key::Nemesis, Key::Faults, Key::Seed,
     ])),
+    mut_arg(Key::Bin.name(), |argument| argument.help("Add this program to the comparison, to run on all nodes (repeatable)")),
+    mut_arg(Key::Builtin.name(), |argument| argument.help("Add a built-in node, such as flood or flood-retry:retry=50ms (repeatable; see `swelkie list nodes`)")),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
     mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
 )]
@@ -260,6 +262,15 @@ impl CompareArguments {
                 }) if is_named(&name) => {
                     bail_usage!("--contender {}: {error}", name.escape_debug())
                 }
+                Err(
+                    UsageError::NoProgram { key: Key::Bin, .. }
+                    | UsageError::UnknownNode { key: Key::Bin, .. },
+                ) => bail_usage!(
+                    "--bin {}: in a comparison, each --bin is one contender, and runs on all nodes\n\
+                     help: to give a contender a name, use --contender 'NAME=COMMAND'\n\
+                     help: to mix programs in one cluster, use `swelkie test`",
+                    name.escape_debug()
+                ),
                 result => result?,
             };
             // Take the name from the plan, so that it shows any parameter that planning has added,

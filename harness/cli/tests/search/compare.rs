@@ -612,6 +612,8 @@ fn usage_errors_are_reported_before_running() {
         "--contender a=",
         "--contender 'a=/missing/node 1'",
         "--bin ./x",
+        "--bin true --bin n2,n3=true",
+        "--bin mine=true",
         "--builtin flood --env A=b",
         "--builtin flood --sort speed",
         "--builtin shared-file --sim",
