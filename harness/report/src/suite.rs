@@ -107,7 +107,7 @@ pub struct ComparisonParts<'a> {
     pub badge: Option<Badge>,
     /// The charts, each of which is a `<figure>`.
     pub charts: Vec<Markup>,
-    /// The contenders whose runs are invalid only because they lost values.
+    /// The contenders whose runs are invalid only because they lost values or missed a limit.
     pub lossy: Vec<FailedTest<'a>>,
 }
 
@@ -143,7 +143,7 @@ impl SuiteSummary<'_> {
             @if !self.specs.is_empty() { (page::section("contenders", "Contenders", self.table())) }
             @if !self.failed.is_empty() { (page::section("failed", "Failed", lines(&self.failed))) }
             @if !parts.lossy.is_empty() {
-                (page::section("lossy", "Runs that lost values", lines(&parts.lossy)))
+                (page::section("lossy", "Runs that lost values or missed a limit", lines(&parts.lossy)))
             }
             (list_section("skipped", "Skipped", &self.skipped))
             (page::warnings(&self.warnings))

@@ -30,7 +30,7 @@ enum ListedRuns {
 pub(crate) struct SuiteProgress {
     line: ProgressLine,
     listed: ListedRuns,
-    /// `true` in a comparison, where a lost value is a measurement and not a failure.
+    /// `true` in a comparison, where a lost value or a missed limit is not a failure.
     is_comparison: bool,
     /// The total number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
@@ -140,9 +140,9 @@ impl Watcher for SuiteProgress {
             return;
         }
 
-        let is_measurement = self.is_comparison && (run.passed() || run.only_lost_values());
+        let is_measurement = self.is_comparison && run.is_comparable();
         if is_measurement {
-            // The table says how many values were lost, so the line only shows progress.
+            // The table has the figures, so the line only shows progress.
             if self.listed == ListedRuns::All {
                 let name = excerpt(&test.name, MAX_NAME_LENGTH);
                 self.line.info(&format!("done    {name}, {}", run.name()));

@@ -352,6 +352,33 @@ fn store_that_refuses_requests_or_serves_few_does_not_win() {
 }
 
 #[test]
+fn cheapest_contender_within_the_limits_wins() {
+    let project = Project::new();
+    let run = |limit: &str| {
+        project.run(&format!(
+            "compare --builtin hub:down=20ms --builtin hub:down=200ms --builtin hub:down=900ms \
+             --builtin broken-never-gossip --node-count 5 --topology total --time-limit 2 \
+             --recovery 2 --seed 1 --keep none --assert '{limit}'"
+        ))
+    };
+
+    let comparison = run("broadcast.stable-latency.max < 600ms");
+    assert_eq!(comparison.status, 1, "{comparison}");
+    assert!(!comparison.to_string().contains("FAILED"), "{comparison}");
+    let (answer, rest) = comparison.stdout.split_once("\n\n").unwrap();
+    let (table, _) = rest.split_once("\n\n").unwrap();
+    insta::assert_snapshot!(format!("{answer}\n\n{table}"));
+    let page = project.read(comparison.fact("report"));
+    assert!(page.contains("hub:down=900ms (missed a limit)"), "{page}");
+    assert!(!page.contains("Failed"), "{page}");
+
+    // Only the contender that delivers nothing is this cheap.
+    let comparison = run("net.servers.msgs-per-op < 0.01");
+    let expected = "None of the most reliable contenders met the limits.";
+    assert!(comparison.stdout.starts_with(expected), "{comparison}");
+}
+
+#[test]
 fn every_workload_shows_successful_operations_and_their_latency() {
     let project = Project::new();
     for (nodes, title) in [

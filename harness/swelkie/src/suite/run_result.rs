@@ -187,12 +187,6 @@ impl RunResult {
         self.status() == RunStatus::Failed
     }
 
-    /// Returns `true` if the run failed only because some values did not reach all nodes.
-    #[must_use]
-    pub fn only_lost_values(&self) -> bool {
-        self.failed() && self.report().is_some_and(Report::only_lost_values)
-    }
-
     /// Returns `true` if the run failed, and for another reason than a missed limit. The
     /// [added tests](TestCase::originals) would then most likely show the same bug again.
     pub(super) fn cancels_added_tests(&self) -> bool {

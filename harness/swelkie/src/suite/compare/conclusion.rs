@@ -4,6 +4,7 @@
 //! cheapest and the fastest, and why the other contenders are ruled out. It names a single winner
 //! by a metric only if the [evidence](super::evidence) shows that it beats the other most reliable
 //! contenders by that metric. A contender is one of the programs or built-in nodes being compared.
+//! With `--assert`, the winner is the cheapest of those contenders that met the limits.
 //! With `--all`, the conclusion normally recommends strategies instead.
 
 use itertools::Itertools as _;
@@ -12,6 +13,7 @@ use swelkie_protocol::units::percent;
 
 use super::display::format_operations;
 use super::evidence::{acknowledged, is_lower, loses_more, most_reliable, refuses_more};
+use super::limits::meets_limits;
 use super::{
     ContenderOutcome, LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure,
     messages_per_value, reached_all, registry_entry, reports, successful_operations,
@@ -79,7 +81,7 @@ impl Ranking<'_> {
     }
 }
 
-/// The reason why a contender is not among the most reliable ones.
+/// The reason why a contender cannot win.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shortfall {
     Failed,
@@ -87,6 +89,7 @@ enum Shortfall {
     Skipped,
     RefusedValues,
     FewerOperations,
+    MissedLimit,
     LostValues { is_cheaper: bool },
 }
 
@@ -105,16 +108,33 @@ impl Writer<'_> {
 
     /// Returns the sentences about a comparison of `nodes`.
     fn compare(&mut self, nodes: &[&TestResults]) -> Vec<String> {
+        // Judge reliability before the limits. Losing values or refusing requests would otherwise
+        // be a way to meet a limit, and to win.
         let reliable = most_reliable(nodes);
+        let mut eligible = reliable.clone();
+        eligible.retain(|node| meets_limits(node));
+        let has_limits = nodes
+            .iter()
+            .any(|node| !node.test.spec.assertions().is_empty());
+        let contenders = if reliable.len() < nodes.len() {
+            "most reliable contenders"
+        } else {
+            "contenders"
+        };
+
         let mut sentences = Vec::new();
-        match reliable[..] {
-            [] => {}
-            [only] => sentences.push(self.describe_single(only)),
-            // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
-            _ if reliable.iter().all(|node| reached_all(node) == Some(0.0)) => {
-                let names = self.names(&reliable);
-                sentences.push(format!("{names} {}.", describe_reach(&reliable)));
+        match eligible[..] {
+            [] if reliable.is_empty() => {}
+            [] => sentences.push(format!("None of the {contenders} met the limits.")),
+            [only] if !has_limits => {
+                sentences.push(self.describe_achievement(&self.names(&[only]), only));
             }
+            // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
+            _ if eligible.iter().all(|node| reached_all(node) == Some(0.0)) => {
+                let names = self.names(&eligible);
+                sentences.push(format!("{names} {}.", describe_reach(&eligible)));
+            }
+            _ if has_limits => sentences.extend(self.name_cheapest(&eligible, contenders)),
             _ => {
                 let (subject, among) = match nodes.len() {
                     count if count > reliable.len() => (self.names(&reliable), "Of these, "),
@@ -129,8 +149,37 @@ impl Writer<'_> {
         sentences
     }
 
+    /// Names the cheapest of the `eligible` nodes, which have met the limits, and describes it.
+    /// `contenders` says from which contenders they were chosen.
+    fn name_cheapest(&mut self, eligible: &[&TestResults], contenders: &str) -> [String; 2] {
+        let (metric, superlative) = match self.ranking.metric {
+            RankingMetric::Bytes => (RankingMetric::Bytes, "cheapest in bytes"),
+            _ => (RankingMetric::Messages, "cheapest"),
+        };
+        let leaders = leaders(eligible, metric, self.ranking.source);
+        let Some((&cheapest, rivals)) = leaders.split_first() else {
+            let names = self.names(eligible);
+            return [
+                format!("Of the {contenders}, only {names} met the limits."),
+                self.describe_achievement("It", eligible[0]),
+            ];
+        };
+
+        let name = self.names(&[cheapest]);
+        let mut answer =
+            format!("{name} was the {superlative} of the {contenders} that met the limits");
+        if !rivals.is_empty() {
+            self.has_ties = true;
+            answer += &format!(
+                ", but the runs do not tell it apart from {}",
+                self.names(rivals)
+            );
+        }
+        [answer + ".", self.describe_achievement("It", cheapest)]
+    }
+
     /// States what `node` achieved, and what that cost.
-    fn describe_single(&self, node: &TestResults) -> String {
+    fn describe_achievement(&self, subject: &str, node: &TestResults) -> String {
         let source = self.ranking.source;
         let mut costs = Vec::new();
         if let Some((messages, unit)) = self.messages(node) {
@@ -142,7 +191,7 @@ impl Writer<'_> {
             costs.push(format!("a median latency of {latency}"));
         }
 
-        let mut sentence = format!("{} {}", self.names(&[node]), describe_reach(&[node]));
+        let mut sentence = format!("{subject} {}", describe_reach(&[node]));
         if !costs.is_empty() {
             sentence += &format!(", at {}", costs.join(" and "));
         }
@@ -264,18 +313,21 @@ impl Writer<'_> {
         })
     }
 
-    /// Returns a sentence that says why the other `nodes` are not among the `reliable` ones, or
-    /// `None` if all of them are.
+    /// Returns a sentence that says which `nodes` are ruled out and why, or `None` if all of them
+    /// are `reliable` and have met the limits.
     fn describe_others(&self, nodes: &[&TestResults], reliable: &[&TestResults]) -> Option<String> {
         let mut groups: Vec<(Shortfall, Vec<&TestResults>)> = Vec::new();
         for &node in nodes {
-            if reliable
+            let is_reliable = reliable
                 .iter()
-                .any(|other| other.test.name == node.test.name)
-            {
+                .any(|other| other.test.name == node.test.name);
+            let shortfall = if !is_reliable {
+                self.find_shortfall(node, nodes, reliable)
+            } else if !meets_limits(node) {
+                Shortfall::MissedLimit
+            } else {
                 continue;
-            }
-            let shortfall = self.find_shortfall(node, nodes, reliable);
+            };
             match groups.iter_mut().find(|(other, _)| *other == shortfall) {
                 Some((_, members)) => members.push(node),
                 None => groups.push((shortfall, vec![node])),
@@ -295,6 +347,7 @@ impl Writer<'_> {
             Shortfall::Failed => text += " failed",
             Shortfall::Unknown => text += " had a run without a verdict",
             Shortfall::Skipped => text += " did not finish a run",
+            Shortfall::MissedLimit => text += " did not meet the limits",
             Shortfall::RefusedValues => text += " acknowledged fewer values",
             Shortfall::FewerOperations => {
                 text += " had fewer successful operations";
@@ -363,6 +416,7 @@ impl Writer<'_> {
         let mut candidates = strategies.to_vec();
         candidates.retain(|node| {
             ContenderOutcome::of(node) == ContenderOutcome::Passed
+                && meets_limits(node)
                 && Tolerance::from_test(node.test) == Tolerance::LossAndKills
         });
         let first = *candidates.iter().find(|node| {

@@ -18,8 +18,8 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::conclusion::Conclusion;
-use super::evidence::is_better;
 use super::latency::{LatencySource, MEDIAN, Obstacle};
+use super::limits::{format_worst, limited_metrics, meets_limits};
 use super::{
     ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
     measure, median_operation_latency, messages_per_value, reach_with_range, reached_all,
@@ -71,10 +71,12 @@ enum Figure {
     Successes,
     /// The median time from a request to its reply.
     OperationLatency,
+    /// The worst value of the metric of the limit with this index.
+    Limit(usize),
 }
 
 impl Figure {
-    /// The columns in their order. Lost values have no column of their own, because `Reach` shows
+    /// The columns in their order, apart from those of limits. Lost values have no column of their own, because `Reach` shows
     /// them as a share.
     const ALL: [Figure; 11] = [
         Figure::Successes,
@@ -98,8 +100,9 @@ impl Figure {
     }
 
     /// Returns the title of the column, in two lines.
-    fn title(self) -> &'static str {
-        match self {
+    fn title(self) -> String {
+        let title = match self {
+            Figure::Limit(index) => return format!("worst,\nlimit {}", index + 1),
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
             Figure::MessagesPerValue => "messages\nper value",
             Figure::Metric(RankingMetric::MedianLatency) => "median\nlatency",
@@ -111,7 +114,8 @@ impl Figure {
             Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
             Figure::Successes => "ok\nops",
             Figure::OperationLatency => "op\nlatency",
-        }
+        };
+        title.to_owned()
     }
 
     /// Returns the cell of `node`, or `None` if nothing was measured.
@@ -126,6 +130,7 @@ impl Figure {
                 })?,
             ),
             Figure::Reach => return format_reach(node, medium),
+            Figure::Limit(index) => return format_worst(node, index),
             Figure::Successes => {
                 let Spread { median, min, max } = successful_operations(node)?;
                 let range = [min, max].map(format_operations);
@@ -225,7 +230,7 @@ impl Ranking<'_> {
     /// Returns the page of the ranking, which belongs in a directory of `store`.
     #[must_use]
     pub fn page(&self, store: &Path) -> Page {
-        let table = self.table(&Figure::ALL, Medium::Page);
+        let table = self.table(&self.figures(), Medium::Page);
         let mut summary = page::summarize(&self.results, Some(table));
         let Conclusion { sentences, advice } = self.conclusion();
         summary.headline = sentences.join("\n");
@@ -246,9 +251,10 @@ impl Ranking<'_> {
             if let Some(crash) = first_crash(node) {
                 test.description += &format!(". {}", crash.split_whitespace().join(" "));
             }
-            match ContenderOutcome::of(node) {
-                ContenderOutcome::LostValues => lossy.push(test),
-                _ => summary.failed.push(test),
+            if ContenderOutcome::of(node).is_comparable() {
+                lossy.push(test);
+            } else {
+                summary.failed.push(test);
             }
         }
 
@@ -263,7 +269,7 @@ impl Ranking<'_> {
     }
 
     /// Returns the badge of the page, or `None` unless a contender failed or the results are
-    /// incomplete. Lost values do not count as a failure here.
+    /// incomplete. Lost values and missed limits do not count as failures here.
     fn badge(&self) -> Option<Badge> {
         let mut outcomes = self.guaranteed().map(ContenderOutcome::of);
         if outcomes.any(|outcome| outcome == ContenderOutcome::Failed) {
@@ -378,9 +384,16 @@ impl Ranking<'_> {
         parts.join(", ")
     }
 
+    /// Returns all columns of numbers, in their order.
+    fn figures(&self) -> Vec<Figure> {
+        let limits = self.results.tests.first().map(limited_metrics);
+        let limits = (0..limits.unwrap_or_default().len()).map(Figure::Limit);
+        Figure::ALL.into_iter().chain(limits).collect()
+    }
+
     /// Returns the table for the terminal, which fits [`MAX_WIDTH`] unless it has too many columns.
     fn terminal_table(&self) -> Table {
-        let mut figures = Figure::ALL.to_vec();
+        let mut figures = self.figures();
 
         // The columns about operations go first if they do not tell the contenders apart.
         let operations = [Figure::OperationLatency, Figure::Successes];
@@ -466,7 +479,8 @@ impl Ranking<'_> {
             RankingKind::Comparison => &["\ncontender", "\nresult"],
             RankingKind::Survey => &["\ncontender", "\ngood for", "\ntolerates"],
         };
-        let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
+        let titles: Vec<String> = figures.iter().map(|figure| figure.title()).collect();
+        let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(labels, &titles, &rows);
         // Add 1 to each index, because the table has the titles in its first row.
         let failed = nodes
@@ -480,6 +494,16 @@ impl Ranking<'_> {
     /// Adds the notes that explain the columns with these `figures` to `table`.
     fn explain_figures(&self, table: &mut Table, figures: &[Figure], medium: Medium) {
         let nodes = &self.results.tests;
+        let limits = nodes.first().map(limited_metrics).unwrap_or_default();
+        for (index, metric) in limits.iter().enumerate() {
+            if figures.contains(&Figure::Limit(index)) {
+                let name = safe(&metric.name);
+                let number = index + 1;
+                table.note(&format!(
+                    "limit {number}: {name}, in the run in which it was worst"
+                ));
+            }
+        }
         if figures.contains(&Figure::Successes) {
             table.note("ok ops: the client operations that succeeded in a run");
         }
@@ -645,6 +669,7 @@ impl Ranking<'_> {
             // In a chart of latency, also show how many values arrived. A contender that loses
             // values would otherwise just look cheap and fast.
             let suffix = match reached_all(node) {
+                _ if !meets_limits(node) => " (missed a limit)".to_owned(),
                 Some(share) if share < 1.0 && metric.is_latency() => {
                     format!(" ({} arrived)", percent(share))
                 }
@@ -653,16 +678,14 @@ impl Ranking<'_> {
             Some(Contender {
                 name: self.label(node),
                 suffix,
-                is_beaten: measured
-                    .clone()
-                    .any(|rival| is_better(rival, node, metric, self.source)),
+                is_beaten: self.is_beaten(node, metric),
                 cost: cost?.median,
                 value,
                 low,
                 high,
             })
         };
-        measured.clone().filter_map(point).collect()
+        measured.filter_map(point).collect()
     }
 }
 
@@ -733,7 +756,8 @@ fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String
 /// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
 fn result(node: &TestResults) -> &'static str {
     match ContenderOutcome::of(node) {
-        ContenderOutcome::Passed | ContenderOutcome::LostValues => "",
+        ContenderOutcome::Passed | ContenderOutcome::LostValues if meets_limits(node) => "",
+        ContenderOutcome::Passed | ContenderOutcome::LostValues => "missed limit",
         ContenderOutcome::Unknown => "UNKNOWN",
         ContenderOutcome::Failed => "FAILED",
         ContenderOutcome::Skipped => "skipped",
@@ -748,6 +772,7 @@ fn use_case(node: &TestResults) -> &'static str {
 fn tolerance(node: &TestResults) -> &'static str {
     match Tolerance::from_test(node.test) {
         _ if ContenderOutcome::of(node) == ContenderOutcome::Failed => "FAILED",
+        _ if !meets_limits(node) => "missed limit",
         Tolerance::Probabilistic => "may miss nodes",
         _ if ContenderOutcome::of(node) == ContenderOutcome::LostValues => "lost values",
         Tolerance::Unknown => "?",

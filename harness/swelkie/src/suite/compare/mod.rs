@@ -8,6 +8,7 @@ mod conclusion;
 mod display;
 mod evidence;
 mod latency;
+mod limits;
 
 use std::cmp::Ordering;
 use std::io;
@@ -15,13 +16,14 @@ use std::io;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::{AnomalyKind, Metric, Validity};
 use swelkie_lab::interval::Proportion;
 use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
 use self::latency::{LatencySource, MAX, MEDIAN, Obstacle, operation_latency};
+use self::limits::meets_limits;
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
 /// A metric by which nodes are compared. Lower is better.
@@ -121,6 +123,7 @@ impl<'a> Ranking<'a> {
         let nodes: Vec<&TestResults> = results.tests.iter().collect();
         let reliable: Vec<String> = evidence::most_reliable(&nodes)
             .iter()
+            .filter(|node| meets_limits(node))
             .map(|node| node.test.name.clone())
             .collect();
         results
@@ -164,6 +167,16 @@ impl<'a> Ranking<'a> {
             RankingKind::Comparison => true,
             RankingKind::Survey => Tolerance::from_test(node.test) != Tolerance::Probabilistic,
         })
+    }
+
+    /// Returns `true` if `node` missed a limit, or if a contender that met all limits is better by
+    /// messages and by `metric`.
+    fn is_beaten(&self, node: &TestResults, metric: RankingMetric) -> bool {
+        let nodes = self.results.tests.iter();
+        let mut rivals = nodes
+            .filter(|rival| ContenderOutcome::of(rival).is_comparable() && meets_limits(rival));
+        !meets_limits(node)
+            || rivals.any(|rival| evidence::is_better(rival, node, metric, self.source))
     }
 
     /// Returns the JSON of a suite, with the first seed and the ranking added.
@@ -264,10 +277,11 @@ fn validity(node: &TestResults) -> Validity {
         .unwrap_or(Validity::Unknown)
 }
 
-/// How the runs of a contender ended, from the best case to the worst.
+/// How the runs of a contender ended, from the best case to the worst. Whether they met their
+/// [limits] is a separate question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ContenderOutcome {
-    /// Every run was valid.
+    /// Every run was valid, apart from missed limits.
     Passed,
     /// Some values did not reach all nodes. That is a measurement, and not a failure.
     LostValues,
@@ -292,17 +306,44 @@ impl ContenderOutcome {
         match run.status() {
             RunStatus::Skipped => ContenderOutcome::Skipped,
             RunStatus::Passed => ContenderOutcome::Passed,
-            RunStatus::Failed if run.only_lost_values() => ContenderOutcome::LostValues,
             RunStatus::Failed if status == Some(ExitStatus::Inconclusive) => {
                 ContenderOutcome::Unknown
             }
-            RunStatus::Failed => ContenderOutcome::Failed,
+            RunStatus::Failed => run
+                .report()
+                .map_or(ContenderOutcome::Failed, ContenderOutcome::of_failure),
         }
     }
 
-    /// Returns `true` if nothing went wrong, apart from lost values.
+    fn of_failure(report: &Report) -> ContenderOutcome {
+        if report.validity != Validity::Invalid {
+            return ContenderOutcome::Failed;
+        }
+
+        let losses = format!("{}.{ACKNOWLEDGED_LOST}", report.spec.workload());
+        let counts_losses = report.metrics.get(&losses).is_some();
+        let outcomes = report.anomalies.iter().map(|anomaly| match &anomaly.kind {
+            AnomalyKind::Assertion => ContenderOutcome::Passed,
+            AnomalyKind::Lost | AnomalyKind::Partial if counts_losses => {
+                ContenderOutcome::LostValues
+            }
+            _ => ContenderOutcome::Failed,
+        });
+        outcomes.max().unwrap_or(ContenderOutcome::Failed)
+    }
+
+    /// Returns `true` if nothing went wrong, apart from lost values and missed limits.
     fn is_comparable(self) -> bool {
         self <= ContenderOutcome::LostValues
+    }
+}
+
+impl RunResult {
+    /// Returns `true` if nothing went wrong in the run, apart from lost values and missed limits.
+    /// A comparison treats those as measurements.
+    #[must_use]
+    pub fn is_comparable(&self) -> bool {
+        ContenderOutcome::of_run(self).is_comparable()
     }
 }
 
