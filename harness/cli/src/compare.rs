@@ -1,6 +1,8 @@
 //! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node. Each
 //! of these programs or built-in nodes is called a contender.
 
+mod vary;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -10,7 +12,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
 use swelkie::internal::ValueLabels;
 use swelkie::suite::{
-    self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind, TestCase,
+    self, Ranking, RankingKind, RankingMetric, Seeds, Setting, SuiteFile, SuiteKind, TestCase,
 };
 use swelkie::{ExitStatus, Harness, Keep, NodePath, Registry, RunSpec, UsageError};
 use swelkie_report::shell::quote;
@@ -51,14 +53,15 @@ Examples:
   swelkie compare --all --sort median
   swelkie compare --sim --topology total --builtin sample:fanout=7 --bin ./my-node
   swelkie compare --sim --contender 'low=./node.py 0.63' --contender 'high=./node.py 0.9'
+  swelkie compare --sim --bin ./my-node --vary fanout=2,4,8 --vary wait=50,100 -- {{fanout}} {{wait}}
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
 By default, every contender gets the workload below. To change it, pass any option that
 `swelkie test --help` lists, such as --time-limit 5.
 
 {scoreboard}
-Exit status: 0 every run is valid, 1 a contender lost a value or failed, 2 unknown or incomplete,
-254 usage error, 255 internal error, 130 or 143 interrupted."
+Exit status: 0 every run is valid, 1 a contender lost a value, missed a limit or failed, 2 unknown
+or incomplete, 254 usage error, 255 internal error, 130 or 143 interrupted."
     )
 }
 
@@ -84,10 +87,11 @@ fn overridden_keys() -> Vec<Key> {
     mut_args(hide_defaults(overridden_keys())),
     mut_args(list_only(&[
         Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Topology, Key::Latency,
-        Key::Loss, Key::Nemesis, Key::Faults, Key::Seed,
+        Key::Loss, Key::Nemesis, Key::Faults, Key::Seed, Key::Assert,
     ])),
     mut_arg(Key::Bin.name(), |argument| argument.help("Add this program to the comparison, to run on all nodes (repeatable)")),
     mut_arg(Key::Builtin.name(), |argument| argument.help("Add a built-in node, such as flood or flood-retry:retry=50ms (repeatable; see `swelkie list nodes`)")),
+    mut_arg(Key::Assert.name(), |argument| argument.help("Name the cheapest contender that meets this limit, such as 'broadcast.stable-latency.max < 600ms' (repeatable)")),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
     mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
 )]
@@ -99,6 +103,11 @@ pub(crate) struct CompareArguments {
     /// 'mine=./node.py 0.63' (repeatable)
     #[arg(long, help_heading = TARGET, value_name = "[NAME=]COMMAND", value_parser = parse_contender)]
     contender: Vec<NamedCommand>,
+    /// Compare each of these values of a parameter. A program gets the value in place of {NAME} in
+    /// its arguments or in --env. Repeat the flag to compare all combinations
+    #[arg(long, help_heading = TARGET, value_name = "NAME=A,B,…", conflicts_with = "all")]
+    #[arg(value_parser = vary::parse_parameter)]
+    vary: Vec<vary::Parameter>,
     /// Run built-in nodes as real processes instead of simulating them
     #[arg(long, help_heading = TARGET, conflicts_with = Key::Sim.name())]
     live: bool,
@@ -147,9 +156,31 @@ fn parse_contender(text: &str) -> Result<NamedCommand, &'static str> {
 
 /// A node to compare.
 struct Contender {
-    /// The value of its `--builtin` or `--bin`, or the name of its `--contender`.
+    /// The value of its `--builtin` or `--bin`, or the name of its `--contender`, with its settings.
     name: String,
     spec: RunSpec,
+    origin: Origin,
+    /// The values that `--vary` has chosen.
+    settings: Vec<Setting>,
+}
+
+impl Contender {
+    fn new(name: String, spec: RunSpec, origin: Origin) -> Contender {
+        Contender {
+            name,
+            spec,
+            origin,
+            settings: Vec::new(),
+        }
+    }
+}
+
+/// The flag that a contender comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Builtin,
+    Bin,
+    Contender,
 }
 
 /// Runs every node and prints the ranking. Returns the exit status.
@@ -229,8 +260,13 @@ impl CompareArguments {
             );
         }
 
+        let contenders = vary::expand(&contenders, &self.vary, &harness.registry)?;
+
         let names = contenders.iter().map(|contender| &contender.name);
-        let is_named = |name: &&String| self.contender.iter().any(|command| command.name == **name);
+        let is_named = |name: &&String| {
+            let mut namesakes = contenders.iter().filter(|each| each.name == **name);
+            namesakes.any(|each| each.origin == Origin::Contender)
+        };
         if let Some(name) = names.duplicates().find(is_named) {
             bail_usage!(
                 "two contenders are called `{}`\nhelp: name each, as in --contender 'NAME=COMMAND'",
@@ -246,14 +282,29 @@ impl CompareArguments {
             .test
             .sweep_seeds(seed, default_runs)
             .unwrap_or(Seeds::List(vec![seed]));
+        vary::check_run_count(&contenders, seeds.count().unwrap_or_default())?;
 
         let mut tests = Vec::new();
         let mut plans = Vec::new();
-        for Contender { name, spec } in &contenders {
+        for contender in &contenders {
+            let Contender { name, spec, .. } = contender;
+
             // By default, keep only the records of failed runs. Those of many valid runs would fill
             // the disk.
             let mut test_spec = spec.clone();
             test_spec.keep.get_or_insert(Keep::Failed);
+
+            // Treat the default topology as if the user had named it, because it is a condition of
+            // the comparison. A node that follows named topologies then gets `among=neighbors`,
+            // unless it sets `among` itself. If the user has named a topology, planning does this
+            // instead, unless that topology is the complete graph.
+            if let Some(node) = &spec.builtin
+                && spec.topology().is_some()
+                && !spec.is_set(Key::Topology)
+            {
+                test_spec.builtin = Some(harness.registry.for_named_topology(node));
+            }
+
             let (mut test, plan) = match plan_test(name, test_spec, seeds.clone(), harness) {
                 Err(UsageError::InvalidValue {
                     key: Key::Bin,
@@ -273,6 +324,7 @@ impl CompareArguments {
                 ),
                 result => result?,
             };
+            test.settings.clone_from(&contender.settings);
             // Take the name from the plan, so that it shows any parameter that planning has added,
             // such as `among=neighbors`.
             if let Some(node) = &plan.spec().builtin {
@@ -299,41 +351,31 @@ impl CompareArguments {
             .chain(self.test.flags.builtins.clone())
             .map(|name| self.builtin(name, shared, registry));
 
-        let programs = shared.bin().iter().map(|program| Contender {
-            name: program.to_argument().to_string_lossy().into_owned(),
-            spec: RunSpec {
+        let programs = shared.bin().iter().map(|program| {
+            let name = program.to_argument().to_string_lossy().into_owned();
+            let spec = RunSpec {
                 bin: Some(vec![program.clone()]),
                 builtin: None,
                 ..shared.clone()
-            },
+            };
+            Contender::new(name, spec, Origin::Bin)
         });
         let commands = self.contender.iter().map(|command| {
             let own = command.arguments.iter().map(OsString::from);
-            Contender {
-                name: command.name.clone(),
-                spec: RunSpec {
-                    bin: Some(vec![NodePath::new(&command.program)]),
-                    builtin: None,
-                    args: Some(own.chain(shared.args().to_vec()).collect()),
-                    ..shared.clone()
-                },
-            }
+            let spec = RunSpec {
+                bin: Some(vec![NodePath::new(&command.program)]),
+                builtin: None,
+                args: Some(own.chain(shared.args().to_vec()).collect()),
+                ..shared.clone()
+            };
+            Contender::new(command.name.clone(), spec, Origin::Contender)
         });
         builtins.chain(programs).chain(commands).collect()
     }
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
-        // Treat the default topology as if the user had named it, because it is a condition of the
-        // comparison. A node that follows named topologies then gets `among=neighbors`, unless it
-        // sets `among` itself. If the user has named a topology, planning does this instead, unless
-        // that topology is the complete graph.
-        let node = if shared.topology().is_some() && !shared.is_set(Key::Topology) {
-            registry.for_named_topology(&name)
-        } else {
-            name.clone()
-        };
         let mut spec = RunSpec {
-            builtin: Some(node),
+            builtin: Some(name.clone()),
             bin: None,
             ..shared.clone()
         };
@@ -347,7 +389,7 @@ impl CompareArguments {
         if !self.live && !needs_processes {
             spec.sim = Some(true);
         }
-        Contender { name, spec }
+        Contender::new(name, spec, Origin::Builtin)
     }
 }
 

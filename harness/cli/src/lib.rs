@@ -44,6 +44,7 @@ mod merge;
 mod new;
 mod node;
 mod output;
+mod placeholders;
 mod plan;
 mod progress;
 mod replay;

@@ -216,9 +216,9 @@ fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Opti
     for (key, value) in [(Key::Faults, "FILE"), (Key::Nemesis, "partition")] {
         if name == key.name() {
             return Some(format!(
-                "to inject faults, use `compare` with a contender for each setting, as in\n      \
-                 swelkie compare --contender 'k3=./node 3' --contender 'k5=./node 5' \\\n          \
-                 --sim --node-count 10 --topology total --{name} {value}"
+                "to inject faults, use `compare` with a list of settings, as in\n      \
+                 swelkie compare --bin ./node --vary k=3,5 \\\n          \
+                 --sim --node-count 10 --topology total --{name} {value} -- {{k}}"
             ));
         }
     }
@@ -332,11 +332,11 @@ mod tests {
         for (line, help) in [
             ("test --trials=5", "`--stress-count 10`"),
             ("compare --n 25", "`--node-count 25`"),
-            ("compare --vary fanout", "of `swelkie lab threshold`"),
+            ("compare --resolution 0.1", "of `swelkie lab threshold`"),
             ("lab threshold --nodes 25", "`--node-count 25`"),
             (
                 "lab threshold --nemesis kill",
-                "swelkie compare --contender",
+                "swelkie compare --bin ./node --vary",
             ),
             (
                 "lab threshold --faults=a.toml",

@@ -23,7 +23,6 @@ use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
 use swelkie_lab::curve::{Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
-use swelkie_lab::threshold::placeholder;
 use swelkie_protocol::units::HumanDuration;
 use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
@@ -31,7 +30,7 @@ use swelkie_store::Watcher;
 
 use super::progress::ExperimentProgress;
 use crate::error::bail_usage;
-use crate::{environment, terminal, test};
+use crate::{environment, placeholders, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
 
@@ -71,36 +70,17 @@ impl NodeProgram {
         rate: f64,
         harness: &Harness,
     ) -> Result<Self> {
-        let program = NodeProgram {
+        if !placeholders::is_used(&template, parameter) {
+            bail_usage!("{}", placeholders::describe_unused(parameter));
+        }
+        Ok(NodeProgram {
             template,
             rate,
             interval: Duration::from_secs_f64(1.0 / rate),
             parameter: parameter.to_owned(),
             harness: harness.clone(),
             warning: Once::new(),
-        };
-        if program.with_value("") == program.template {
-            let placeholder = placeholder(parameter);
-            bail_usage!(
-                "no argument or variable of the program contains `{placeholder}`\n\
-                 help: end the command with `-- {placeholder}`, or add `--env NAME={placeholder}`"
-            );
-        }
-        Ok(program)
-    }
-
-    /// Returns the template with `value` in place of the placeholder.
-    fn with_value(&self, value: &str) -> RunSpec {
-        let placeholder = placeholder(&self.parameter);
-        let mut spec = self.template.clone();
-        let arguments = spec.args.iter_mut().flatten();
-        let variables = spec.env.iter_mut().flatten();
-        for word in arguments.chain(variables.filter_map(|variable| variable.value.as_mut())) {
-            if let Some(text) = word.to_str() {
-                *word = text.replace(&placeholder, value).into();
-            }
-        }
-        spec
+        })
     }
 
     /// Returns the time from the first broadcast to the end of the load.
@@ -125,7 +105,7 @@ impl NodeProgram {
             // would otherwise repeat the reads again and again.
             recovery_fixed: Some(true),
             run_to_end: Some(true),
-            ..self.with_value(value)
+            ..placeholders::fill(&self.template, &self.parameter, value)
         };
         spec.set_latency(cell.latency);
         spec

@@ -15,3 +15,4 @@ mod shrink;
 mod strategies;
 mod swarm;
 mod thresholds;
+mod vary;

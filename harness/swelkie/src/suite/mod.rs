@@ -53,7 +53,7 @@ use crate::harness::Harness;
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
-pub use compare::{Ranking, RankingKind, RankingMetric};
+pub use compare::{Ranking, RankingKind, RankingMetric, Setting};
 pub use expect::Expectation;
 pub(crate) use file::regression_test;
 pub use file::{SuiteFile, SuiteTest, schema};
@@ -119,6 +119,9 @@ pub struct TestCase {
     /// which must come earlier in the suite. This test runs beside them, but is skipped if one of
     /// them fails for another reason than a missed limit.
     pub originals: Vec<usize>,
+    /// For a contender of a comparison, the values that `--vary` has given to its parameters.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<Setting>,
 }
 
 impl TestCase {
@@ -137,6 +140,7 @@ impl TestCase {
             budget: None,
             added: None,
             originals: Vec::new(),
+            settings: Vec::new(),
         }
     }
 

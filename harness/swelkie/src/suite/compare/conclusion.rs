@@ -1,10 +1,11 @@
-//! Writes the conclusion that `swelkie compare` prints above its table, in at most three sentences.
+//! Writes the conclusion that `swelkie compare` prints above its table, in at most three lines.
 //!
 //! The conclusion says how reliable the most reliable contenders were, which of those was the
 //! cheapest and the fastest, and why the other contenders are ruled out. It names a single winner
 //! by a metric only if the [evidence](super::evidence) shows that it beats the other most reliable
 //! contenders by that metric. A contender is one of the programs or built-in nodes being compared.
 //! With `--assert`, the winner is the cheapest of those contenders that met the limits.
+//! Otherwise, a comparison with `--vary` names the settings that no other beats.
 //! With `--all`, the conclusion normally recommends strategies instead.
 
 use itertools::Itertools as _;
@@ -22,6 +23,9 @@ use crate::suite::TestResults;
 
 /// The maximum number of contenders that a sentence names in one list.
 const MAX_NAMED: usize = 3;
+
+/// The maximum number of unbeaten settings that the conclusion names. They are its answer.
+const MAX_UNBEATEN: usize = 12;
 
 /// The smallest number of runs that is suggested.
 const SUGGESTED_RUNS: u64 = 10;
@@ -41,7 +45,7 @@ const FIRST_CHOICE: &str = "flood-retry";
 /// The answer of a comparison.
 #[derive(Default)]
 pub(super) struct Conclusion {
-    /// At most three sentences.
+    /// At most three lines, of one or two sentences each.
     pub sentences: Vec<String>,
     /// How to get more runs, if the answer needs them.
     pub advice: Option<String>,
@@ -136,17 +140,64 @@ impl Writer<'_> {
             }
             _ if has_limits => sentences.extend(self.name_cheapest(&eligible, contenders)),
             _ => {
-                let (subject, among) = match nodes.len() {
-                    count if count > reliable.len() => (self.names(&reliable), "Of these, "),
-                    2 => ("Both contenders".to_owned(), ""),
-                    count => (format!("All {count} contenders"), ""),
-                };
-                sentences.push(format!("{subject} {}.", describe_reach(&reliable)));
-                sentences.extend(self.name_winners(&reliable, among));
+                if let Some(answer) = self.name_unbeaten(&reliable) {
+                    sentences.extend(answer);
+                } else {
+                    let (subject, among) = match nodes.len() {
+                        count if count > reliable.len() => (self.names(&reliable), "Of these, "),
+                        2 => ("Both contenders".to_owned(), ""),
+                        count => (format!("All {count} contenders"), ""),
+                    };
+                    sentences.push(format!("{subject} {}.", describe_reach(&reliable)));
+                    sentences.extend(self.name_winners(&reliable, among));
+                }
             }
         }
         sentences.extend(self.describe_others(nodes, &reliable));
         sentences
+    }
+
+    /// Names those of the `reliable` nodes that no contender beats, and says what they achieved.
+    /// Returns `None` unless the contenders come from `--vary`, and both metrics were measured.
+    fn name_unbeaten(&mut self, reliable: &[&TestResults]) -> Option<Vec<String>> {
+        let ranking = self.ranking;
+        let metric = match ranking.metric {
+            RankingMetric::Messages | RankingMetric::Lost => RankingMetric::MedianLatency,
+            other => other,
+        };
+        let is_varied = ranking
+            .results
+            .suite
+            .iter()
+            .any(|test| !test.settings.is_empty());
+        let is_measured = |node: &&TestResults| measure(node, metric, ranking.source).is_some();
+        if !is_varied || !reliable.iter().all(is_measured) {
+            return None;
+        }
+
+        let mut unbeaten = reliable.to_vec();
+        unbeaten.retain(|node| !ranking.is_beaten(node, metric));
+        let names: Vec<String> = unbeaten.iter().map(|node| ranking.label(node)).collect();
+        let verb = if unbeaten.len() == 1 { "is" } else { "are" };
+        let mut claim = format!(
+            "{} {verb} unbeaten on messages and {}",
+            list(&names, MAX_UNBEATEN),
+            metric.noun()
+        );
+        if reliable.len() < ranking.results.tests.len() {
+            claim += " among the most reliable contenders";
+        }
+        claim.push('.');
+
+        match unbeaten[..] {
+            [] => None,
+            [only] => Some(vec![claim, self.describe_achievement("It", only)]),
+            _ => {
+                let reach = format!("They {}.", describe_reach(&unbeaten));
+                let winners = self.name_winners(&unbeaten, "Of these, ");
+                Some(vec![claim, [reach].into_iter().chain(winners).join(" ")])
+            }
+        }
     }
 
     /// Names the cheapest of the `eligible` nodes, which have met the limits, and describes it.

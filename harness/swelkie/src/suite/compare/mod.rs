@@ -13,6 +13,7 @@ mod limits;
 use std::cmp::Ordering;
 use std::io;
 
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
@@ -104,6 +105,15 @@ pub enum RankingKind {
     Survey,
 }
 
+/// The value of a parameter that `--vary` has chosen for a contender.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Setting {
+    /// The name of the parameter.
+    pub parameter: String,
+    /// The value, as the user wrote it.
+    pub value: String,
+}
+
 /// The results of a comparison, with the most reliable nodes first and the best of those at the
 /// top. A survey is first grouped by the faults that its nodes tolerate.
 pub struct Ranking<'a> {
@@ -187,11 +197,13 @@ impl<'a> Ranking<'a> {
             .suite
             .first()
             .and_then(|test| test.seeds.get(0));
-        let nodes = self
-            .results
-            .tests
-            .iter()
-            .map(|node| Map::from_iter(fields(node, self.source)));
+        let nodes = self.results.tests.iter().map(|node| {
+            let settings = node.test.settings.iter();
+            let settings = settings.map(|each| (each.parameter.clone(), json!(each.value)));
+            let mut fields = Map::from_iter(fields(node, self.source));
+            fields.insert("settings".to_owned(), Value::Object(settings.collect()));
+            fields
+        });
 
         let mut json = super::json(&self.results);
         json["seed"] = json!(first_seed);
@@ -199,15 +211,23 @@ impl<'a> Ranking<'a> {
         json
     }
 
-    /// Writes the ranking as CSV, with the aggregated warnings in the last column.
+    /// Writes the ranking as CSV. The name is followed by a column for each parameter of `--vary`,
+    /// and the aggregated warnings are in the last column.
     ///
     /// # Errors
     /// Returns an error if writing to `out` fails.
     pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
         let mut csv = csv::Writer::from_writer(out);
+        let settings = self.results.suite.iter().flat_map(|test| &test.settings);
+        let parameters: Vec<&String> = settings.map(|each| &each.parameter).unique().collect();
         for (index, node) in self.results.tests.iter().enumerate() {
             let mut row = fields(node, self.source);
             row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
+            let settings: Vec<(String, Value)> = parameters
+                .iter()
+                .map(|parameter| setting_field(node.test, parameter, &row))
+                .collect();
+            row.splice(1..1, settings);
 
             if index == 0 {
                 csv.write_record(row.iter().map(|(name, _)| name))?;
@@ -224,6 +244,21 @@ fn csv_cell(value: &Value) -> String {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     }
+}
+
+/// Returns the title and the cell of the column of `parameter`, in a CSV row with the `others`.
+fn setting_field(test: &TestCase, parameter: &str, others: &[(String, Value)]) -> (String, Value) {
+    // A parameter may be called `mode` or `max`, as other columns are. No parameter has a colon.
+    let title = if others.iter().any(|(name, _)| name == parameter) {
+        format!("vary:{parameter}")
+    } else {
+        parameter.to_owned()
+    };
+    let setting = test
+        .settings
+        .iter()
+        .find(|each| each.parameter == parameter);
+    (title, json!(setting.map(|each| &each.value)))
 }
 
 /// The faults under which a node guarantees delivery, from the most tolerant to the least.

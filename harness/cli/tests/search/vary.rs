@@ -1,0 +1,168 @@
+//! End-to-end tests of `swelkie compare --vary`.
+
+use serde_json::json;
+
+use crate::common::project::Project;
+
+const SHORT: &str = "--node-count 5 --topology total --time-limit 2 --recovery 2 --seed 1";
+
+/// Returns the name of each contender of `compare OPTIONS`, in the order of the plan.
+fn contenders(project: &Project, options: &str) -> Vec<String> {
+    let plan = project.run(&format!("compare --dry-run {options}"));
+    assert_eq!(plan.status, 0, "{plan}");
+    let lines = plan.stdout.lines();
+    let names = lines.filter_map(|line| Some(line.split_once(": expected valid")?.0));
+    names.map(str::to_owned).collect()
+}
+
+#[test]
+fn each_contender_takes_the_parameters_that_it_has() {
+    let project = Project::new();
+    for (options, expected) in [
+        (
+            "--bin true --vary a=1,2 --vary 'b = x, y' --env B={b} -- {a}",
+            "a=1,b=x a=1,b=y a=2,b=x a=2,b=y",
+        ),
+        (
+            "--bin true --builtin flood --vary a=1,2 -- {a}",
+            "flood true:a=1 true:a=2",
+        ),
+        (
+            "--contender 'mine=true {a}' --contender 'k{a}=true {a}' --contender old=true --vary a=1,2",
+            "mine:a=1 mine:a=2 k1 k2 old",
+        ),
+        (
+            "--builtin sample --builtin sample:fanout=1 --vary fanout=2,3 --topology total",
+            "sample:fanout=2 sample:fanout=3 sample:fanout=1",
+        ),
+        // The default topology adds `among=neighbors` only where `--vary` has not decided.
+        (
+            "--builtin sample --vary among=others,neighbors",
+            "sample:among=others sample:among=neighbors",
+        ),
+    ] {
+        assert_eq!(contenders(&project, options).join(" "), expected);
+    }
+}
+
+#[test]
+fn program_receives_each_combination() {
+    let project = Project::new();
+    project.write_script("node", "exit $1$LOW");
+    let comparison = project.run(
+        "compare --bin ./node --vary high=1,2 --vary low=3,4 --env LOW={low} --node-count 1 \
+         --json -- {high}",
+    );
+
+    let json = comparison.json();
+    for (high, low) in [(1, 3), (1, 4), (2, 3), (2, 4)] {
+        let name = format!("high={high},low={low}");
+        let mut tests = json["tests"].as_array().unwrap().iter();
+        let test = tests.find(|test| test["name"] == name).expect(&name);
+        let directory = test["runs"][0]["run"]["directory"].as_str().unwrap();
+        let results = project.read(&format!("{directory}/results.json"));
+        assert!(results.contains(&format!("exited with status {high}{low}")));
+    }
+}
+
+#[test]
+fn answer_names_the_settings_that_no_other_beats() {
+    let project = Project::new();
+    let comparison = project.run(&format!(
+        "compare --builtin hub --builtin flood-retry --builtin broken-never-gossip \
+         --builtin flood --vary down=20ms,400ms --rate 50 --no-store {SHORT}"
+    ));
+
+    // `flood` is as fast as `flood-retry`, and cheaper. The cheapest of all delivers nothing.
+    let (answer, _) = comparison.stdout.split_once("\n\n").unwrap();
+    let expected = "hub:down=400ms, hub:down=20ms and flood are unbeaten on messages and median \
+                    latency among the most reliable contenders.\n";
+    assert!(answer.starts_with(expected), "{comparison}");
+    assert!(comparison.stderr.contains(" 15 runs"), "{comparison}");
+}
+
+#[test]
+fn csv_has_a_column_for_each_parameter() {
+    let project = Project::new();
+    project.write_script("node", "exit 1");
+    // The second run replaces the file of the first. `mode` is also the title of another column.
+    for _ in 0..2 {
+        project.run(&format!(
+            "compare --builtin hub --builtin flood --contender 'mine=./node {{mode}}' \
+             --vary down=20ms,400ms --vary mode==a --csv sweep.csv --no-store {SHORT}"
+        ));
+    }
+
+    let csv = project.read("sweep.csv");
+    assert_eq!(csv.lines().count(), 5, "{csv}");
+    for start in [
+        "node,down,vary:mode,mode,validity,",
+        "hub:down=20ms,20ms,,sim,valid,",
+        "hub:down=400ms,400ms,,sim,valid,",
+        "flood,,,sim,valid,",
+        "mine:mode==a,,'=a,live,",
+    ] {
+        assert!(csv.lines().any(|line| line.starts_with(start)), "{csv}");
+    }
+}
+
+#[test]
+fn merged_shards_keep_the_settings() {
+    let project = Project::new();
+    for shard in 1..=2 {
+        project.run(&format!(
+            "compare --builtin hub --vary down=20ms,400ms --rate 20 --shard {shard}/2 {SHORT}"
+        ));
+    }
+
+    let json = project.run("merge --json").json();
+    assert_eq!(json["nodes"][0]["settings"], json!({"down": "400ms"}));
+    assert_eq!(json["nodes"][1]["settings"], json!({"down": "20ms"}));
+}
+
+#[test]
+fn mistakes_are_reported_before_running() {
+    let project = Project::new();
+    let huge: Vec<String> = (0..30)
+        .map(|index| format!("--vary p{index}=0,1,2,3,4,5,6,7,8,9 --env P{index}={{p{index}}}"))
+        .collect();
+    let huge = format!("--bin true {}", huge.join(" "));
+    for (options, expected) in [
+        ("--builtin sample --vary fanout", "such as fanout=2,4,8"),
+        ("--builtin sample --vary =2", "expected a name"),
+        ("--builtin sample --vary fanout=2,,4", "a value is empty"),
+        ("--builtin sample --vary fanout=2,2", "`2` is listed twice"),
+        (
+            "--bin true --vary k=1..9 -- {k}",
+            "use `swelkie lab threshold`",
+        ),
+        (
+            "--bin true --vary k=1 --vary k=2 -- {k}",
+            "--vary k is given twice",
+        ),
+        (
+            "--bin true --vary k=1,2 -- {j}",
+            "end the command with `-- {k}`",
+        ),
+        (
+            "--builtin flood --vary k=1,2",
+            "no contender has a parameter `k`",
+        ),
+        (
+            "--builtin sample:fanout=1 --vary fanout=2",
+            "already sets `fanout`",
+        ),
+        ("--builtin sample --vary fanout=2,many", "`many`"),
+        ("--all --vary fanout=2,3", "cannot be used with"),
+        (&huge, "more than 500 contenders"),
+        (
+            "--builtin sample --vary fanout=2,3 --stress-count 5001",
+            "would need 10,002 runs",
+        ),
+    ] {
+        let refusal = project.run(&format!("compare {options}"));
+        assert_eq!(refusal.status, 254, "{refusal}");
+        assert!(refusal.stderr.contains(expected), "{refusal}");
+    }
+    assert!(!project.path("store").exists());
+}
