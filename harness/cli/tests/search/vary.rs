@@ -88,7 +88,7 @@ fn csv_has_a_column_for_each_parameter() {
     // The second run replaces the file of the first. `mode` is also the title of another column.
     for _ in 0..2 {
         project.run(&format!(
-            "compare --builtin hub --builtin flood --contender 'mine=./node {{mode}}' \
+            "compare --builtin hub --builtin flood --contender '@mine=./node {{mode}}' \
              --vary down=20ms,400ms --vary mode==a --csv sweep.csv --no-store {SHORT}"
         ));
     }
@@ -100,7 +100,7 @@ fn csv_has_a_column_for_each_parameter() {
         "hub:down=20ms,20ms,,sim,valid,",
         "hub:down=400ms,400ms,,sim,valid,",
         "flood,,,sim,valid,",
-        "mine:mode==a,,'=a,live,",
+        "'@mine:mode==a,,'=a,live,",
     ] {
         assert!(csv.lines().any(|line| line.starts_with(start)), "{csv}");
     }

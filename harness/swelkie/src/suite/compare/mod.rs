@@ -19,6 +19,7 @@ use serde_json::{Map, Value, json};
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_checkers::{AnomalyKind, Metric, Validity};
 use swelkie_lab::interval::Proportion;
+use swelkie_lab::spreadsheet::write_row;
 use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
@@ -230,9 +231,9 @@ impl<'a> Ranking<'a> {
             row.splice(1..1, settings);
 
             if index == 0 {
-                csv.write_record(row.iter().map(|(name, _)| name))?;
+                write_row(&mut csv, row.iter().map(|(name, _)| name))?;
             }
-            csv.write_record(row.iter().map(|(_, value)| csv_cell(value)))?;
+            write_row(&mut csv, row.iter().map(|(_, value)| csv_cell(value)))?;
         }
         csv.flush()
     }
