@@ -31,6 +31,10 @@ const FEW_OPERATIONS: u64 = 100;
 /// number of successful operations, is below this fraction of the rival's.
 const MIN_RELATIVE_AVAILABILITY: f64 = 0.9;
 
+/// The factor by which a contender may be worse by one metric, if chance explains that, and still
+/// beat a rival by the other.
+const NEGLIGIBLE_FACTOR: f64 = 1.05;
+
 /// The number of standard errors by which two shares must differ, for a confidence of 95%.
 const CLEAR_STANDARD_ERRORS: f64 = 1.96;
 
@@ -68,13 +72,24 @@ pub(super) fn is_better(
             is_clearly_better |= is_less_reliable(second, first);
             continue;
         }
-        match [first, second].map(|node| measure(node, metric, source)) {
-            [Some(own), Some(other)] if own.median <= other.median => {}
-            _ => return false,
+        let [Some(own), Some(other)] = [first, second].map(|node| measure(node, metric, source))
+        else {
+            return false;
+        };
+        if is_worse(own.median, other.median, || {
+            is_lower(second, first, metric, source)
+        }) {
+            return false;
         }
         is_clearly_better |= is_lower(first, second, metric, source);
     }
     is_clearly_better && !is_less_reliable(first, second)
+}
+
+/// Returns `true` if the figure `own` is higher than `other`, and either the difference is not
+/// negligible, or it `is_clear`.
+fn is_worse(own: f64, other: f64, is_clear: impl FnOnce() -> bool) -> bool {
+    own > other && (own > NEGLIGIBLE_FACTOR * other || is_clear())
 }
 
 /// Returns `true` if `first` served clearly less than `second`, or lost clearly more values.
@@ -244,6 +259,14 @@ mod tests {
         assert!(is_lower(94, 100, 100));
         assert!(!is_lower(100, 94, 100));
         assert!(is_lower(9000, 9150, 10_000));
+    }
+
+    #[test]
+    fn slightly_higher_figure_is_worse_only_if_the_runs_show_it() {
+        assert!(!is_worse(300.0, 300.0, || true));
+        assert!(!is_worse(301.0, 300.0, || false));
+        assert!(is_worse(301.0, 300.0, || true));
+        assert!(is_worse(400.0, 300.0, || false));
     }
 
     #[test]
