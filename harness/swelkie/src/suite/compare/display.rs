@@ -404,7 +404,7 @@ impl Ranking<'_> {
                     .map(|node| figure.cell(node, Medium::Terminal, self.source))
                     .all_equal()
             });
-        let uniform_count = expendable.len();
+        let uniform = expendable.clone();
         expendable.extend([
             Figure::Metric(RankingMetric::Bytes),
             Figure::Metric(RankingMetric::MaxLatency),
@@ -419,11 +419,11 @@ impl Ranking<'_> {
         expendable.retain(|&figure| figure != Figure::of(self.metric));
 
         let mut table = self.table(&figures, Medium::Terminal);
-        for (index, dropped) in expendable.into_iter().enumerate() {
+        for dropped in expendable {
             let mut widths = table::widths(&table.rows);
             // Drop the uniform columns and the column of bytes rather than wrap a long name. For
             // any other column, try wrapping the names first.
-            if index >= uniform_count && dropped != Figure::Metric(RankingMetric::Bytes) {
+            if !uniform.contains(&dropped) && dropped != Figure::Metric(RankingMetric::Bytes) {
                 widths[0] = widths[0].min(MIN_NAME_WIDTH);
             }
             if table::total_width(&widths) <= MAX_WIDTH {
@@ -431,6 +431,19 @@ impl Ranking<'_> {
             }
             figures.retain(|&figure| figure != dropped);
             table = self.table(&figures, Medium::Terminal);
+        }
+
+        let mut shared = Vec::new();
+        for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
+            let cell = figure.cell(&self.results.tests[0], Medium::Terminal, self.source);
+            let title = figure.title().replace('\n', " ");
+            shared.extend(cell.map(|cell| format!("{title} {cell}")));
+        }
+        if !shared.is_empty() {
+            table.note(&format!(
+                "the same for all contenders: {}",
+                shared.join(", ")
+            ));
         }
 
         let widths = table::widths(&table.rows);
