@@ -194,9 +194,6 @@ fn shortcut(command: &str, expected: Option<&str>) -> &'static str {
     if command.contains("--bin ") && expects_invalid {
         // Lost values never reappear, so shorten the recovery of runs that are expected to fail.
         "--recovery 2s"
-    } else if command.contains("--contender ") {
-        // Each run simulates 25 processes, and further seeds only refine the numbers.
-        "--test-count 1"
     } else {
         ""
     }
