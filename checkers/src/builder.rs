@@ -105,6 +105,7 @@ impl HistoryBuilder {
     pub fn build(&self) -> History {
         History {
             untimed: true,
+            is_order_unconfirmed: true,
             ..self.history.clone()
         }
     }

@@ -94,7 +94,8 @@ fn check_read_types(history: &History) -> Verdict {
     else {
         return Verdict::valid();
     };
-    let text = format!("the read in operation {index} did not return an integer");
+    let place = history.cite(index);
+    let text = format!("the read in {place} did not return an integer");
     Verdict::unreadable(index, text)
 }
 

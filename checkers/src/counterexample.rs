@@ -1,13 +1,15 @@
 //! Structured evidence for anomalies, from which reports draw timelines and graphs.
 //!
 //! A counterexample is self-contained: drawing it does not need the history. Operations refer to
-//! each other by their index in [`History::operations`]. Keys and values are JSON text, which is
-//! escaped for display and truncated after 1,000 characters.
+//! each other by their index in [`History::operations`], or else by their number in the file of
+//! another tool. Keys and values are JSON text, which is escaped for display and truncated after
+//! 1,000 characters.
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::excerpt;
 
 use crate::history::{History, Nanos, Outcome};
+use crate::numbering::Numbering;
 
 /// Longer keys and values are truncated.
 const MAX_VALUE_CHARS: usize = 1_000;
@@ -49,13 +51,54 @@ impl Counterexample {
                 .collect(),
         }
     }
+
+    /// Replaces each index into the operations of `history` with that operation's number.
+    #[doc(hidden)]
+    pub fn renumber(&mut self, history: &History) {
+        for origin in self.origins_mut() {
+            origin.index = history.number(origin.index);
+            origin.numbering = history.numbering;
+        }
+
+        let mut references: Vec<&mut usize> = Vec::new();
+        match self {
+            Counterexample::Register(register) => {
+                references.push(&mut register.offender);
+                references.extend(&mut register.order);
+                match &mut register.reason {
+                    Reason::Stale { source, newer } => {
+                        references.extend(source);
+                        references.push(newer);
+                    }
+                    Reason::Refused { others } => references.extend(others),
+                    Reason::Unwritten | Reason::Conflict { .. } => {}
+                }
+            }
+            Counterexample::Transactions(group) => {
+                for cycle in &mut group.cycles {
+                    for order in &mut cycle.assumptions {
+                        references.extend([&mut order.earlier, &mut order.later]);
+                    }
+                    for edge in &mut cycle.edges {
+                        references.extend([&mut edge.from, &mut edge.to]);
+                    }
+                }
+            }
+        }
+        for index in references {
+            *index = history.number(*index);
+        }
+    }
 }
 
 /// The client, node, times and outcome of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The index in [`History::operations`].
+    /// The number of the operation.
     pub index: usize,
+    /// The meaning of `index`.
+    #[serde(default, skip_serializing_if = "Numbering::is_own")]
+    pub numbering: Numbering,
     /// The number in the client's id, such as 4 for `c4`.
     pub client: u32,
     /// The name of the node, or `None` if the history does not record it.
@@ -75,6 +118,7 @@ impl Origin {
         let operation = &history.operations[index];
         Origin {
             index,
+            numbering: Numbering::Operation,
             client: operation.client,
             node: Some(history.nodes[operation.node].name.clone()),
             invoked: Some(operation.invoked),

@@ -23,6 +23,7 @@ use swelkie_protocol::units::timestamp;
 
 use crate::index::Index;
 use crate::kinds::CauseKind;
+use crate::numbering::Numbering;
 use crate::value_table::{ValueId, ValueTable};
 
 /// The maximum number of anomalies of one kind that a verdict lists individually, unless
@@ -262,6 +263,16 @@ pub struct History {
     /// `true` if the times were made up to reflect the order of events, and must not be reported.
     #[doc(hidden)]
     pub untimed: bool,
+    /// `true` if no timestamps confirm that the events are in real-time order.
+    #[doc(hidden)]
+    pub is_order_unconfirmed: bool,
+    /// The meaning of the [numbers](History::number) of the operations.
+    #[doc(hidden)]
+    pub numbering: Numbering,
+    /// The number of each operation and probe in the file of another tool. Empty for Swelkie's own
+    /// histories.
+    #[doc(hidden)]
+    pub numbers: Vec<usize>,
     /// The meaning of equal times.
     #[doc(hidden)]
     pub tie_rule: TieRule,
@@ -334,10 +345,11 @@ impl History {
     pub fn describe_origin(&self, index: usize) -> String {
         let operation = &self.operations[index];
         format!(
-            "{}{} (c{}, operation {index})",
+            "{}{} (c{}, {})",
             self.nodes[operation.node].name,
             self.when("at", operation.end_time()),
-            operation.client
+            operation.client,
+            self.cite(index)
         )
     }
 

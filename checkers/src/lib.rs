@@ -113,6 +113,7 @@ mod metrics;
 pub mod model;
 #[doc(hidden)]
 pub mod node_assertions;
+mod numbering;
 #[doc(hidden)]
 pub mod queue;
 #[doc(hidden)]
@@ -137,6 +138,7 @@ pub use builder::HistoryBuilder;
 pub use history::{History, Nanos, TieRule};
 pub use kinds::{AnomalyKind, CauseKind, CaveatKind};
 pub use metrics::{Metric, Metrics};
+pub use numbering::Numbering;
 pub use verdict::{Anomaly, Validity, Verdict, Warning};
 
 // The further items that Swelkie's workloads, engine and reports need.

@@ -52,7 +52,8 @@ pub struct Anomaly {
     /// The time of the anomaly, in nanoseconds since the start of the run.
     #[serde(rename = "time_ns", default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Nanos>,
-    /// The operations that demonstrate the anomaly, by their position among all invocations.
+    /// The operations that demonstrate the anomaly, by their position among all invocations. For
+    /// the file of another tool, they are given by their [numbers](crate::Numbering) in that file.
     // Look them up with `History::operation`, because they may belong to the progress phase.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<usize>,
@@ -380,7 +381,8 @@ impl Verdict {
             .operations
             .iter()
             .position(|operation| operation.f == f && !is_readable(operation))?;
-        let text = format!("the argument of the {f} in operation {index} has an unexpected type");
+        let place = history.cite(index);
+        let text = format!("the argument of the {f} in {place} has an unexpected type");
         Some(Verdict::unreadable(index, text))
     }
 

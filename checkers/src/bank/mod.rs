@@ -205,7 +205,7 @@ impl<'a> Accounts<'a> {
     }
 
     /// Describes the first entry of `read` that cannot be right.
-    fn describe_unexpected(&self, read: &Read) -> Option<String> {
+    fn describe_unexpected(&self, history: &History, read: &Read) -> Option<String> {
         for (account, balance) in &read.balances.0 {
             let exists = match self.initial {
                 Some(initial) => initial.0.contains_key(account),
@@ -230,7 +230,7 @@ impl<'a> Accounts<'a> {
                 .is_some_and(|&from| from <= read.rank);
             if !is_active
                 && read.balances.total() == self.total
-                && let Some(problem) = self.describe_change(account, balance)
+                && let Some(problem) = self.describe_change(history, account, balance)
             {
                 return Some(problem);
             }
@@ -239,12 +239,12 @@ impl<'a> Accounts<'a> {
     }
 
     /// Describes the `balance` of an account that is not active yet, if it has changed.
-    fn describe_change(&self, account: &str, balance: i64) -> Option<String> {
+    fn describe_change(&self, history: &History, account: &str, balance: i64) -> Option<String> {
         let (expected, source) = match (self.initial, self.reference?) {
             (Some(initial), _) => (initial.balance(account), "initially".to_owned()),
             (None, read) => (
                 read.balances.balance(account),
-                format!("in operation {}", read.index),
+                format!("in {}", history.cite(read.index)),
             ),
         };
         (balance != expected).then(|| {
@@ -331,7 +331,7 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
     let accounts = Accounts::new(history, &rules.initial, &reads);
     let unexpected = reads
         .iter()
-        .filter_map(|read| Some((read, accounts.describe_unexpected(read)?)));
+        .filter_map(|read| Some((read, accounts.describe_unexpected(history, read)?)));
     verdict.add_violations(
         history,
         AnomalyKind::Unexpected,
@@ -428,7 +428,7 @@ fn add_context(
     for (index, operation) in history.operations.iter().enumerate() {
         let is_in_period = operation.prior_completions <= wrong.rank
             && ranks[index].is_none_or(|rank| rank.get() >= start);
-        if is_in_period && let Some(description) = describe_transfer(index, operation) {
+        if is_in_period && let Some(description) = describe_transfer(history, index) {
             if transfers.len() < MAX_EXAMPLES {
                 anomaly.operations.push(index);
             }
@@ -460,7 +460,8 @@ fn add_context(
 }
 
 /// Describes an operation if it is a transfer that may have taken effect.
-fn describe_transfer(index: usize, operation: &Operation) -> Option<String> {
+fn describe_transfer(history: &History, index: usize) -> Option<String> {
+    let operation = &history.operations[index];
     let Transfer { from, to, amount } = Transfer::of(operation)?;
     let outcome = match operation.outcome {
         Outcome::Ok => "",
@@ -468,9 +469,10 @@ fn describe_transfer(index: usize, operation: &Operation) -> Option<String> {
         Outcome::Fail => return None,
     };
     Some(format!(
-        "{amount} from {} to {} (operation {index}{outcome})",
+        "{amount} from {} to {} ({}{outcome})",
         short(from.get()),
-        short(to.get())
+        short(to.get()),
+        history.cite(index)
     ))
 }
 

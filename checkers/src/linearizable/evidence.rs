@@ -150,7 +150,7 @@ impl<'a> Explainer<'a> {
         let node = &self.history.nodes[operation.node].name;
         let action = self.describe_action(entry);
         if self.history.untimed {
-            return format!("{node} {action} (operation {})", entry.operation());
+            return format!("{node} {action} ({})", self.history.cite(entry.operation()));
         }
 
         format!(
@@ -361,9 +361,10 @@ impl<'a> Explainer<'a> {
             Access::Read(_) if f == "cas" => "cas: not found".to_owned(),
             access => self.label(access),
         };
+        let prefix = self.history.row_prefix(operation);
         Row {
             operation,
-            label: format!("c{client} ({node}) {label}"),
+            label: format!("{prefix}c{client} ({node}) {label}"),
             gap: None,
             begin: call.begin,
             end: call.end,

@@ -400,10 +400,11 @@ impl EvidenceWriter<'_> {
     fn operation(&self, index: usize) -> String {
         let operation = &self.history.operations[index];
         format!(
-            "the {} of {}{} (operation {index})",
+            "the {} of {}{} ({})",
             operation.f,
             self.history.nodes[operation.node].name,
-            self.history.when("at", operation.end_time())
+            self.history.when("at", operation.end_time()),
+            self.history.cite(index)
         )
     }
 }

@@ -31,8 +31,9 @@ pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> An
 
     let node = &history.nodes[operation.node].name;
     let mut text = format!(
-        "{node} answered {} (operation {offender}{})",
+        "{node} answered {} ({}{})",
         label(history, offender),
+        history.cite(offender),
         history.when("at", operation.end_time()),
     );
     let scope = match &key.name {
@@ -193,10 +194,14 @@ fn row<T>(history: &History, call: &Call<T>, mark: &str, mark_width: usize) -> R
     let operation = &history.operations[call.index];
     let node = &history.nodes[operation.node].name;
     let label = label(history, call.index);
+    let prefix = history.row_prefix(call.index);
     Row {
         gap: None,
         operation: call.index,
-        label: format!("{mark:>mark_width$} c{} ({node}) {label}", operation.client),
+        label: format!(
+            "{mark:>mark_width$} {prefix}c{} ({node}) {label}",
+            operation.client
+        ),
         begin: invocation_position(operation),
         end: call.completion.map(completion_position),
     }

@@ -125,7 +125,8 @@ fn partition<S: Specification>(
 
 fn unreadable(history: &History, index: usize, problem: &str) -> Box<Anomaly> {
     let text = format!(
-        "the model cannot read operation {index}, {}: {}",
+        "the model cannot read {}, {}: {}",
+        history.cite(index),
         evidence::label(history, index),
         excerpt(problem, 200)
     );

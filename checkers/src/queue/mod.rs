@@ -178,7 +178,7 @@ fn collect_items(history: &History) -> Result<Vec<Item>, Box<Anomaly>> {
             continue;
         }
         let Value::Interned(id) = operation.input else {
-            return Err(unreadable(index).into());
+            return Err(unreadable(history, index).into());
         };
         let item = &mut items[id as usize];
         if item.enqueue.is_some() {
@@ -190,7 +190,7 @@ fn collect_items(history: &History) -> Result<Vec<Item>, Box<Anomaly>> {
     }
 
     for (rank, (index, operation)) in history.completed().enumerate() {
-        for id in returned_items(history, operation).ok_or_else(|| unreadable(index))? {
+        for id in returned_items(history, operation).ok_or_else(|| unreadable(history, index))? {
             let item = &mut items[id as usize];
             item.dequeues.push(index);
             item.is_unexpected |= item
@@ -217,8 +217,8 @@ fn returned_items(history: &History, operation: &Operation) -> Option<Vec<ValueI
     }
 }
 
-fn unreadable(index: usize) -> Anomaly {
-    let text = format!("operation {index} has no comparable item");
+fn unreadable(history: &History, index: usize) -> Anomaly {
+    let text = format!("{} has no comparable item", history.cite(index));
     Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index])
 }
 

@@ -145,13 +145,13 @@ impl<'a> LastRead<'a> {
         let read = self.read.operation;
         let json = history.values.text(value);
         let text = format!(
-            "value {} was {verb} (operation {}), but is missing from the last read, \
-             by {}{} (operation {})",
+            "value {} was {verb} ({}), but is missing from the last read, \
+             by {}{} ({})",
             short(json),
-            known_by.get(),
+            history.cite(known_by.get()),
             history.nodes[read.node].name,
             history.when("at", read.invoked),
-            self.read.index.get(),
+            history.cite(self.read.index.get()),
         );
 
         Anomaly::new(AnomalyKind::Lost, text)

@@ -88,6 +88,8 @@ pub(super) struct TransactionLog {
     pub max_examples: usize,
     /// `true` if timestamps confirm that the events are in real-time order.
     pub is_timed: bool,
+    /// A copy of [`History::numbers`](crate::History::numbers).
+    pub numbers: Vec<usize>,
     values: Vec<ValueId>,
 }
 
@@ -100,6 +102,7 @@ impl TransactionLog {
             interned: ValueTable::default(),
             max_examples: MAX_EXAMPLES,
             is_timed: false,
+            numbers: Vec::new(),
             values: Vec::new(),
         }
     }
@@ -197,7 +200,8 @@ impl TransactionLog {
 
     /// Returns the name of a transaction in messages, such as `T7`.
     pub(super) fn name(&self, transaction: TransactionId) -> String {
-        format!("T{}", self.transaction(transaction).operation)
+        let index = self.transaction(transaction).operation;
+        format!("T{}", self.numbers.get(index).unwrap_or(&index))
     }
 
     /// Returns a key or value, escaped and truncated for display.

@@ -128,7 +128,8 @@ fn check_with_budget(
     // Give up if a transaction is unreadable. Without its writes, correct reads would look like
     // violations.
     if let Some(Malformed { operation, error }) = malformed {
-        let text = format!("T{operation} could not be parsed as a transaction: {error}");
+        let number = history.number(operation);
+        let text = format!("T{number} could not be parsed as a transaction: {error}");
         return Verdict::unreadable(operation, text);
     }
 

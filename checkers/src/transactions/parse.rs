@@ -55,7 +55,8 @@ pub(super) fn parse_history(
     data: DataType,
 ) -> (TransactionLog, Option<Malformed>) {
     let mut log = TransactionLog::new(data);
-    log.is_timed = !history.untimed;
+    log.is_timed = !history.is_order_unconfirmed;
+    log.numbers.clone_from(&history.numbers);
     let mut malformed = None;
     let completion_ranks = history.completion_ranks();
 

@@ -162,5 +162,9 @@ fn describe_operation(history: &History, index: usize) -> String {
 
     let node = &history.nodes[operation.node].name;
     let time = history.when("at", operation.invoked);
-    format!("T{index}: {steps} on {node}{time}, {outcome}")
+    let mut name = format!("T{}", history.number(index));
+    if !history.numbering.is_own() {
+        let _ = write!(name, " ({})", history.cite(index));
+    }
+    format!("{name}: {steps} on {node}{time}, {outcome}")
 }

@@ -100,7 +100,7 @@ fn read_before_the_invocation_of_its_write_is_unexpected_in_every_model() {
         }
 
         let untimed = History {
-            untimed: true,
+            is_order_unconfirmed: true,
             ..history(3)
         };
         let validity = |name| check(&untimed, data, &[model(name)]).validity;

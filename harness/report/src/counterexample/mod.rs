@@ -155,9 +155,12 @@ fn interval(origin: &Origin) -> Option<String> {
 }
 
 /// Describes an operation's origin: `c4 on n0, 1.204 s to 1.244 s`. An outcome other than `ok` is
-/// included.
+/// included, and so is the operation's place in the file of another tool.
 fn describe_origin(origin: &Origin) -> String {
     let mut parts = vec![client_and_node(origin)];
+    if !origin.numbering.is_own() {
+        parts.push(origin.numbering.cite(origin.index));
+    }
     if let Some(interval) = interval(origin) {
         parts.push(interval);
     }
