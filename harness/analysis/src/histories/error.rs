@@ -103,6 +103,14 @@ pub(super) enum EventError {
     },
 }
 
+impl EventError {
+    /// Returns the error for the event that starts on `line`.
+    pub(super) fn on_line(self, line: usize) -> Error {
+        let message = self.to_string();
+        Error::Malformed { line, message }
+    }
+}
+
 /// Returns the error for a field that is missing or has an unexpected value.
 pub(super) fn unexpected(field: &'static str, found: Option<&str>, expected: &str) -> EventError {
     EventError::UnexpectedField {

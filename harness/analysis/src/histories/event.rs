@@ -28,6 +28,7 @@ pub(super) struct Event<'a> {
     pub time: Option<&'a str>,
     pub node: Option<&'a str>,
     pub op: Option<&'a str>,
+    pub index: Option<&'a str>,
     client: Option<&'a str>,
     incarnation: Option<&'a str>,
     pub is_final: Option<&'a str>,
@@ -79,6 +80,11 @@ impl<'a> Event<'a> {
         Some(canonicalize(key).ok()?.into_owned())
     }
 
+    /// Returns the process, or `None` for the nemesis. In a history without processes, it is 0.
+    pub(super) fn client_process(&self) -> Option<u64> {
+        self.process.map_or(Some(0), |process| process.parse().ok())
+    }
+
     /// Returns the number in a client id such as `c4`.
     pub(super) fn client(&self) -> Option<u32> {
         name(self.client)?.strip_prefix('c')?.parse().ok()
@@ -121,6 +127,7 @@ impl<'a> Event<'a> {
             b"time" => &mut self.time,
             b"node" => &mut self.node,
             b"op" => &mut self.op,
+            b"index" => &mut self.index,
             b"client" => &mut self.client,
             b"incarnation" => &mut self.incarnation,
             b"error" => &mut self.error,

@@ -11,7 +11,8 @@ use swelkie_workloads::Workload;
 use super::error::{Error, EventError};
 use super::event::{Event, name};
 use super::initial::InitialValue;
-use super::reader::{Reader, Recording, read_events};
+use super::reader::{Reader, Recording};
+use super::sequence::{Sequence, Stamp, Survey};
 use super::verdict::check_recording;
 
 /// The maximum number of keys to list by name.
@@ -19,10 +20,10 @@ const MAX_KEYS: usize = 10;
 
 /// Reads the history of each key, in order of appearance. The keys are canonical JSON.
 pub(super) fn read(
-    bytes: &[u8],
+    sequence: Sequence,
     workload: &dyn Workload,
     initial: Option<&InitialValue>,
-) -> Result<Vec<(String, Recording)>, Error> {
+) -> Result<(Vec<(String, Recording)>, Survey), Error> {
     let mut router = Router {
         workload,
         initial,
@@ -31,12 +32,11 @@ pub(super) fn read(
         pending: FxHashMap::default(),
         has_faults: false,
     };
-    read_events(bytes, |event| router.on_event(event))?;
+    let survey = sequence.read(|event, stamp| router.on_event(event, stamp))?;
 
     let readers = router.readers.into_iter();
-    Ok(readers
-        .map(|(key, reader)| (key, reader.finish()))
-        .collect())
+    let recordings = readers.map(|(key, reader)| (key, reader.finish(survey)));
+    Ok((recordings.collect(), survey))
 }
 
 /// Passes each event to the reader of its key.
@@ -52,9 +52,9 @@ struct Router<'a> {
 }
 
 impl Router<'_> {
-    fn on_event(&mut self, mut event: Event) -> Result<(), EventError> {
+    fn on_event(&mut self, mut event: Event, stamp: Stamp) -> Result<(), EventError> {
         let Ok(process) = event.process.map(str::parse).transpose() else {
-            Reader::new(self.workload, None).on_event(&event)?;
+            Reader::new(self.workload, None).on_event(&event, stamp)?;
             if !self.has_faults {
                 self.has_faults = true;
                 for (_, reader) in &mut self.readers {
@@ -83,7 +83,7 @@ impl Router<'_> {
         if kind.as_deref() == Some("invoke") {
             self.pending.insert(process, index);
         }
-        self.readers[index].1.on_event(&event)
+        self.readers[index].1.on_event(&event, stamp)
     }
 
     fn index_of(&mut self, key: String) -> usize {
@@ -98,8 +98,7 @@ impl Router<'_> {
     }
 }
 
-/// Checks each key, and combines the verdicts. Counts are added up, and operations are numbered
-/// within their key.
+/// Checks each key, and combines the verdicts. Counts are added up.
 pub(super) fn check(
     recordings: Vec<(String, Recording)>,
     workload: &dyn Workload,
@@ -112,7 +111,7 @@ pub(super) fn check(
     for (key, recording) in recordings {
         all.operations
             .extend_from_slice(&recording.history.operations);
-        is_timed &= !recording.clock.missing;
+        is_timed &= !recording.history.untimed;
 
         let verdict = check_recording(recording, workload, initial);
         for (name, metric) in &verdict.metrics.0 {

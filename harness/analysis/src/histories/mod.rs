@@ -5,12 +5,15 @@
 //!   {"process":0,"type":"ok","f":"write","value":[7,1]}          {:process 0, :type :ok, …}
 //! ```
 //!
-//! Events are in real-time order, and a completion belongs to the last invocation of its process.
+//! Events are in real-time order, unless their times say otherwise. A completion belongs to the
+//! last invocation of its process.
 //! A history of transactions may have no invocations at all, unless its model depends on real time.
 //! Every value is canonicalized and validated here, so input that is not understood is an
 //! [`Error`] and never reaches a checker. The guide's `external-histories.md` describes the
 //! format.
 
+mod citations;
+mod clock;
 mod edn;
 mod error;
 mod event;
@@ -18,7 +21,9 @@ mod independent;
 mod initial;
 mod lags;
 mod model;
+mod order;
 mod reader;
+mod sequence;
 mod source;
 mod ties;
 mod unlisted;

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use rustc_hash::FxHashMap;
-use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, intern_name};
+use swelkie_checkers::{
+    History, NodeRecord, Numbering, Operation, Outcome, Phase, Value, intern_name,
+};
 use swelkie_protocol::text::{alternatives, short};
 use swelkie_workloads::recorded::{DecodeError, Decoder, Schema};
 use swelkie_workloads::{Workload, progress};
@@ -12,10 +14,8 @@ use swelkie_workloads::{Workload, progress};
 use super::error::{Error, EventError, unexpected};
 use super::event::{Event, flag, name};
 use super::initial::InitialValue;
-use super::source::Source;
-
-/// The time between two events that have no timestamps.
-const TICK: Nanos = 1_000_000;
+use super::sequence::{Place, Sequence, Stamp, Survey};
+use super::source::read_text;
 
 /// Reads the part of a history that `workload` checks.
 ///
@@ -25,24 +25,6 @@ pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Er
     let mut history = Recording::read(input, workload, None, &[])?.history;
     progress::split_off_probes(workload, &mut history);
     Ok(history)
-}
-
-/// Passes each event of a history to `on_event`, and adds the line to its error.
-pub(super) fn read_events(
-    bytes: &[u8],
-    mut on_event: impl FnMut(Event) -> Result<(), EventError>,
-) -> Result<(), Error> {
-    let mut source = Source::new(bytes)?;
-    while let Some(event) = source.next_event()? {
-        if event.value_omitted == Some("true") {
-            let line = source.line();
-            return Err(Error::ValueOmitted { line });
-        }
-        if let Err(error) = on_event(event) {
-            return Err(source.error(error.to_string()));
-        }
-    }
-    Ok(())
 }
 
 /// A history, and what its events stated or left out.
@@ -59,47 +41,11 @@ pub(super) struct Recording {
     pub incarnations: Vec<Option<u32>>,
     /// The number of completions before the first nemesis event.
     pub first_fault: Option<usize>,
-    pub clock: Clock,
-}
-
-/// Assigns a time to each event. These times never decrease: if the timestamps contradict the order
-/// of the events, the order is kept.
-#[derive(Default)]
-pub(super) struct Clock {
-    now: Nanos,
-    last_timestamp: Nanos,
-    /// `true` if an event has an earlier timestamp than its predecessor.
-    pub decreased: bool,
-    /// `true` if an event has no timestamp, so that its time is made up.
-    pub missing: bool,
-}
-
-impl Clock {
-    /// Sets the time of the current event from the JSON of its `time`.
-    fn advance(&mut self, time: Option<&str>) -> Result<(), EventError> {
-        let text = time.unwrap_or("null");
-        if let Ok(timestamp) = text.parse() {
-            self.decreased |= timestamp < self.last_timestamp;
-            self.last_timestamp = timestamp;
-            self.now = self.now.max(timestamp);
-        } else if text == "null" || text.parse::<f64>().is_ok() {
-            // Make up a time. Jepsen writes -1 if it has none, and a timestamp with a fraction is
-            // not in nanoseconds.
-            self.now += TICK;
-            self.missing = true;
-        } else {
-            return Err(unexpected("time", time, "nanoseconds"));
-        }
-
-        if i64::try_from(self.now).is_err() {
-            return Err(unexpected("time", time, "fewer than 2^63 nanoseconds"));
-        }
-        Ok(())
-    }
+    pub survey: Survey,
 }
 
 impl Recording {
-    /// Reads a history of `workload` whose registers start with `initial`.
+    /// Reads a stored history of `workload` whose registers start with `initial`.
     ///
     /// The `known_nodes` get the first indices. Other nodes follow in order of appearance.
     pub(super) fn read(
@@ -108,14 +54,19 @@ impl Recording {
         initial: Option<&InitialValue>,
         known_nodes: &[String],
     ) -> Result<Recording, Error> {
-        let mut bytes = Vec::new();
-        input.read_to_end(&mut bytes)?;
-        Recording::parse(&bytes, workload, initial, known_nodes)
+        let text = read_text(input)?;
+        let mut recording =
+            Recording::parse(Sequence::File(&text), workload, initial, known_nodes)?;
+
+        // A stored run refers to its operations by their indices, whatever its history looks like.
+        recording.history.numbering = Numbering::Operation;
+        recording.history.numbers.clear();
+        Ok(recording)
     }
 
-    /// Like [`Recording::read`], for a history in memory.
+    /// Like [`Recording::read`], for any history in memory.
     pub(super) fn parse(
-        bytes: &[u8],
+        sequence: Sequence,
         workload: &dyn Workload,
         initial: Option<&InitialValue>,
         known_nodes: &[String],
@@ -124,8 +75,8 @@ impl Recording {
         for name in known_nodes {
             reader.recording.node(name);
         }
-        read_events(bytes, |event| reader.on_event(&event))?;
-        Ok(reader.finish())
+        let survey = sequence.read(|event, stamp| reader.on_event(&event, stamp))?;
+        Ok(reader.finish(survey))
     }
 
     /// Returns `true` if the events of `operation` name no node.
@@ -192,6 +143,8 @@ pub(super) struct Reader<'a> {
     has_processes: Option<bool>,
     /// `true` if the history consists only of completions, as Elle allows. The first event decides.
     lacks_invocations: bool,
+    /// The place of the last event of each operation.
+    places: Vec<Place>,
     recording: Recording,
 }
 
@@ -205,30 +158,39 @@ impl<'a> Reader<'a> {
             pending: FxHashMap::default(),
             has_processes: None,
             lacks_invocations: false,
+            places: Vec::new(),
             recording: Recording::default(),
         }
     }
 
-    pub(super) fn finish(self) -> Recording {
+    pub(super) fn finish(self, survey: Survey) -> Recording {
         let mut recording = self.recording;
-        recording.history.untimed = recording.clock.missing || recording.clock.decreased;
+        recording.survey = survey;
+
+        let history = &mut recording.history;
+        history.untimed = !survey.clock.is_real() || self.lacks_invocations;
+        history.is_order_unconfirmed = !survey.clock.confirms_order() || self.lacks_invocations;
+        history.numbering = survey.numbering;
+        if !survey.numbering.is_own() {
+            let places = self.places.iter();
+            history.numbers = places.map(|place| place.number(survey.numbering)).collect();
+        }
         recording
     }
 
     /// Applies an invocation, a completion or a nemesis event to the recording.
-    pub(super) fn on_event(&mut self, event: &Event) -> Result<(), EventError> {
+    pub(super) fn on_event(&mut self, event: &Event, stamp: Stamp) -> Result<(), EventError> {
         let Ok(process) = event.process.map(str::parse).transpose() else {
             return self.on_nemesis_event(event);
         };
         let mut process = self.resolve_process(process, event)?;
         let f = self.function(event)?;
-        self.recording.clock.advance(event.time)?;
 
         let outcome = match name(event.kind).as_deref() {
             Some("invoke") if self.lacks_invocations => {
                 return Err(EventError::UnexpectedInvocation { process });
             }
-            Some("invoke") => return self.invoke(process, f, event),
+            Some("invoke") => return self.invoke(process, f, event, stamp),
             Some("ok") => Outcome::Ok,
             Some("fail") => Outcome::Fail,
             // Jepsen records a deliberate client crash as `info`.
@@ -245,9 +207,9 @@ impl<'a> Reader<'a> {
                 // nothing here.
                 process = self.recording.history.operations.len() as u64;
             }
-            self.invoke_implicitly(process, f, event)?;
+            self.invoke_implicitly(process, f, event, stamp)?;
         }
-        self.complete(process, f, outcome, event)
+        self.complete(process, f, outcome, event, stamp)
     }
 
     /// Adds the invocation of a transaction of which the history has only the `completion`.
@@ -256,6 +218,7 @@ impl<'a> Reader<'a> {
         process: u64,
         f: &'static str,
         completion: &Event,
+        stamp: Stamp,
     ) -> Result<(), EventError> {
         if let Some(model) = self.workload.real_time_model() {
             return Err(EventError::NeedsInvocations { model });
@@ -265,13 +228,12 @@ impl<'a> Reader<'a> {
         {
             return Err(EventError::NeedsProcesses { model });
         }
-        self.invoke(process, f, completion)?;
+        self.invoke(process, f, completion, stamp)?;
 
         // The transaction may have begun at any time, so it follows no other one in real time.
         let operations = &mut self.recording.history.operations;
         let invoked = operations.last_mut().expect("an operation was just added");
         invoked.prior_completions = 0;
-        self.recording.clock.missing = true;
         Ok(())
     }
 
@@ -336,7 +298,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Adds a pending operation for `process`, which must not have one already.
-    fn invoke(&mut self, process: u64, f: &'static str, event: &Event) -> Result<(), EventError> {
+    fn invoke(
+        &mut self,
+        process: u64,
+        f: &'static str,
+        event: &Event,
+        stamp: Stamp,
+    ) -> Result<(), EventError> {
         let recording = &mut self.recording;
         let index = recording.history.operations.len();
         if let Some(earlier) = self.pending.insert(process, index) {
@@ -360,6 +328,7 @@ impl<'a> Reader<'a> {
             None => recording.placeholder(process),
         };
 
+        self.places.push(stamp.place);
         recording.history.operations.push(Operation {
             process,
             client: event.client().unwrap_or(process as u32),
@@ -369,7 +338,7 @@ impl<'a> Reader<'a> {
             phase: Phase::Main,
             f,
             input,
-            invoked: recording.clock.now,
+            invoked: stamp.time,
             prior_completions: recording.history.completions.len(),
             completed: None,
             outcome: Outcome::Pending,
@@ -388,6 +357,7 @@ impl<'a> Reader<'a> {
         f: &'static str,
         outcome: Outcome,
         event: &Event,
+        stamp: Stamp,
     ) -> Result<(), EventError> {
         let Some(index) = self.pending.remove(&process) else {
             return Err(EventError::NotInvoked { process, f });
@@ -412,8 +382,9 @@ impl<'a> Reader<'a> {
             });
         }
 
+        self.places[index] = stamp.place;
         operation.outcome = outcome;
-        operation.completed = Some(recording.clock.now);
+        operation.completed = Some(stamp.time);
         if outcome == Outcome::Ok {
             operation.output = event.decode(f, |fields| {
                 if let (Some(invoked), Some(found)) = (history.keys.get(&index), fields.key)

@@ -1,5 +1,7 @@
 //! Splits the text of a history into events, and tracks line numbers.
 
+use std::io::Read;
+
 use swelkie_protocol::text::{excerpt, short};
 
 use super::edn;
@@ -8,12 +10,31 @@ use super::event::Event;
 
 const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
 
+/// Reads the whole text of a history.
+pub(super) fn read_text(input: &mut dyn Read) -> Result<String, Error> {
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+    String::from_utf8(bytes).map_err(|error| Error::Malformed {
+        line: 1 + count_newlines(&error.as_bytes()[..error.utf8_error().valid_up_to()]),
+        message: "invalid UTF-8; expected uncompressed JSON or EDN".to_owned(),
+    })
+}
+
+/// The part of a history that holds one event.
+pub(super) struct Excerpt<'a> {
+    pub text: &'a str,
+    /// The line on which the event starts, from 1.
+    pub line: usize,
+}
+
 /// A sequence of JSON objects or EDN maps, optionally enclosed in `[…]` or `(…)`.
 pub(super) struct Source<'a> {
     text: &'a str,
     rest: &'a str,
     /// The byte offset of the current event.
     start: usize,
+    /// The line on which the current event starts.
+    line: usize,
     /// The bracket that must end the history.
     closing: Option<char>,
     /// The current event as JSON, if it is written in EDN.
@@ -21,12 +42,7 @@ pub(super) struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> Result<Source<'a>, Error> {
-        let text = str::from_utf8(bytes).map_err(|error| Error::Malformed {
-            line: line_at(bytes, error.valid_up_to()),
-            message: "invalid UTF-8; expected uncompressed JSON or EDN".to_owned(),
-        })?;
-
+    pub(super) fn new(text: &'a str) -> Source<'a> {
         // U+FEFF is the byte order mark.
         let rest = edn::skip_blanks(text.trim_start_matches('\u{feff}'));
         let (closing, rest) = match rest.as_bytes() {
@@ -34,35 +50,41 @@ impl<'a> Source<'a> {
             [b'(', ..] => (Some(')'), &rest[1..]),
             _ => (None, rest),
         };
-        Ok(Source {
+        Source {
             text,
             rest,
             start: 0,
+            line: 1,
             closing,
             converted: String::new(),
-        })
+        }
     }
 
-    /// Returns the line on which the current event starts.
-    pub(super) fn line(&self) -> usize {
-        line_at(self.text.as_bytes(), self.start)
+    /// Makes the current event start at `rest`, which is the end of the text.
+    fn start_at(&mut self, rest: &str) {
+        let start = self.text.len() - rest.len();
+        self.line += count_newlines(&self.text.as_bytes()[self.start..start]);
+        self.start = start;
     }
 
-    /// Returns the text of the current event.
-    pub(super) fn event_text(&self) -> &'a str {
-        &self.text[self.start..self.text.len() - self.rest.len()]
+    /// Returns the current event, which ends where the unread text begins.
+    fn excerpt(&self) -> Excerpt<'a> {
+        Excerpt {
+            text: &self.text[self.start..self.text.len() - self.rest.len()],
+            line: self.line,
+        }
     }
 
     /// Returns an error about the current event.
-    pub(super) fn error(&self, message: impl Into<String>) -> Error {
+    fn error(&self, message: impl Into<String>) -> Error {
         Error::Malformed {
-            line: self.line(),
+            line: self.line,
             message: message.into(),
         }
     }
 
     /// Returns the next event, or `None` at the end of the history.
-    pub(super) fn next_event(&mut self) -> Result<Option<Event<'_>>, Error> {
+    pub(super) fn next_event(&mut self) -> Result<Option<(Event<'_>, Excerpt<'a>)>, Error> {
         let Some(first) = self.peek()? else {
             return match self.closing {
                 Some(closing) => {
@@ -72,7 +94,7 @@ impl<'a> Source<'a> {
             };
         };
 
-        self.start = self.text.len() - self.rest.len();
+        self.start_at(self.rest);
         match first {
             _ if Some(first) == self.closing => self.expect_end().map(|()| None),
             // A quoted first key means JSON, because the keys of EDN events are keywords.
@@ -106,17 +128,17 @@ impl<'a> Source<'a> {
         if trailing.is_empty() {
             return Ok(());
         }
-        self.start = self.text.len() - trailing.len();
+        self.start_at(trailing);
         Err(self.error("expected nothing after the list of events"))
     }
 
-    fn json_event(&mut self) -> Result<Event<'a>, Error> {
+    fn json_event(&mut self) -> Result<(Event<'a>, Excerpt<'a>), Error> {
         let (event, length) = Event::parse(self.rest).map_err(|error| self.json_error(&error))?;
         self.rest = &self.rest[length..];
-        Ok(event)
+        Ok((event, self.excerpt()))
     }
 
-    fn edn_event(&mut self) -> Result<Event<'_>, Error> {
+    fn edn_event(&mut self) -> Result<(Event<'_>, Excerpt<'a>), Error> {
         let mut parser = edn::Parser { rest: self.rest };
         self.converted.clear();
         if let Err(error) = parser.form(&mut self.converted, 0) {
@@ -125,7 +147,7 @@ impl<'a> Source<'a> {
         self.rest = parser.rest;
 
         let (event, _) = Event::parse(&self.converted).map_err(|error| self.json_error(&error))?;
-        Ok(event)
+        Ok((event, self.excerpt()))
     }
 
     fn json_error(&self, error: &serde_json::Error) -> Error {
@@ -142,6 +164,6 @@ impl<'a> Source<'a> {
     }
 }
 
-fn line_at(bytes: &[u8], offset: usize) -> usize {
-    bytes[..offset].split(|&byte| byte == b'\n').count()
+fn count_newlines(bytes: &[u8]) -> usize {
+    bytes.iter().map(|&byte| usize::from(byte == b'\n')).sum()
 }

@@ -23,12 +23,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::seq::SliceRandom as _;
-use swelkie_checkers::{AnomalyKind, CaveatKind, History, Nanos, TieRule, Validity, Verdict};
+use swelkie_checkers::{
+    AnomalyKind, CaveatKind, History, Nanos, Numbering, TieRule, Validity, Verdict,
+};
 use swelkie_protocol::{Rng, Seed};
 
 use super::error::Error;
-use super::event::name;
-use super::source::Source;
+use super::sequence::{Line, Survey};
 
 /// The maximum number of orders to check.
 const MAX_ORDERS: usize = 200;
@@ -72,36 +73,33 @@ impl Order<'_> {
     }
 }
 
-/// The text of an event, and what determines its place.
-#[derive(Clone, Copy)]
-struct Line<'a> {
-    text: &'a str,
-    time: Nanos,
-    /// `None` for the nemesis.
-    process: Option<u64>,
-    is_invocation: bool,
-    /// `true` for a *probe*, which is a request that checks at the end of a run that the cluster
-    /// still works. Probes follow the final reads, even in a tie.
-    is_probe: bool,
+/// Returns `true` if a `verdict` on one order of the events stands, whatever ties they have.
+///
+/// That is so if the order shows no violation, unless the workload has final reads. With final
+/// reads, the order may have passed only because it puts a read before a write in a tie, so that the
+/// read did not count as final.
+pub(super) fn is_settled(verdict: &Verdict, has_final_state: bool) -> bool {
+    verdict.validity != Validity::Invalid && !has_final_state
 }
 
-/// Returns the verdict on the history in `bytes`. `check_text` checks the events of a text in their
-/// order, after it has called [`Order::apply`].
+/// Returns the verdict on `lines`, which are sorted by time, and whose verdict in that order is
+/// `as_written`. `check_lines` checks some lines in their order, after it has called
+/// [`Order::apply`].
 pub(super) fn check(
-    bytes: &[u8],
+    mut lines: Vec<Line>,
+    survey: &Survey,
+    as_written: Verdict,
     has_final_state: bool,
-    mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
+    mut check_lines: impl FnMut(&[Line], &Survey, Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
-    // Accept the order of the file if it shows no violation, unless the workload has final reads.
-    // With final reads, the order of the file may have passed only because it puts a read before a
-    // write in a tie, so that the read did not count as final.
-    let as_written = check_text(bytes, Order::Exact)?;
-    if as_written.validity != Validity::Invalid && !has_final_state {
+    // Trust the order of the lines if the times never advance, because they are no real clock then.
+    let start = lines.iter().find(|line| line.is_invocation);
+    let has_clock = start
+        .zip(lines.last())
+        .is_some_and(|(start, end)| start.time < end.time);
+    if !has_clock {
         return Ok(as_written);
     }
-    let Some(mut lines) = read_lines(bytes) else {
-        return Ok(as_written);
-    };
 
     let mut ties = Ties::default();
     for group in lines.chunk_by(|a, b| a.time == b.time) {
@@ -114,30 +112,42 @@ pub(super) fn check(
         return Ok(as_written);
     }
 
-    // Move the probes to the end of their tie, and leave the other events in order. The operations
-    // before the probes then keep the numbers that they have in the file.
-    lines.sort_by_key(|line| (line.time, line.is_probe));
-    let text = join(&lines);
+    move_probes_last(&mut lines);
     if has_final_state {
-        let verdict = check_text(&text, Order::Possible)?;
+        let verdict = check_lines(&lines, survey, Order::Possible)?;
         if verdict.validity != Validity::Invalid {
             return Ok(verdict);
         }
     }
 
-    let overlapped = check_text(&text, Order::Overlapping(&ties))?;
+    let overlapped = check_lines(&lines, survey, Order::Overlapping(&ties))?;
     if overlapped.validity == Validity::Invalid {
         return Ok(overlapped);
     }
-    search_orders(lines, &ties, check_text)
+    search_orders(lines, survey, &ties, check_lines)
+}
+
+/// Moves the probes to the end of their tie, because they follow the final reads.
+fn move_probes_last(lines: &mut [Line]) {
+    // Count as probes only those at the end of their process. `--availability majority` also sends
+    // probes earlier, and moving those lines would reorder the events of a process.
+    let mut continuing = BTreeSet::new();
+    for line in lines.iter_mut().rev() {
+        if !line.is_probe {
+            continuing.insert(line.process);
+        }
+        line.is_probe = !continuing.contains(&line.process);
+    }
+    lines.sort_by_key(|line| (line.time, line.is_probe));
 }
 
 /// Searches for an order of the `ties` without a violation. Each attempt reorders the ties that the
 /// violations of the previous one involve.
 fn search_orders(
     mut lines: Vec<Line>,
+    survey: &Survey,
     ties: &Ties,
-    mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
+    mut check_lines: impl FnMut(&[Line], &Survey, Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
     let mut rng = Seed(0).rng();
     let ambiguous = reorder(&mut lines, ties, &mut rng);
@@ -145,23 +155,19 @@ fn search_orders(
     // Check again, and treat operations as concurrent only in the ambiguous ties. In the other
     // ties, an operation now follows the previous one of its own process, which may be enough to
     // prove a violation.
-    let mut verdict = check_text(&join(&lines), Order::Overlapping(&ambiguous))?;
+    let mut verdict = check_lines(&lines, survey, Order::Overlapping(&ambiguous))?;
     if verdict.validity == Validity::Invalid {
-        verdict.warn(
-            CaveatKind::EqualTimes,
-            "operations with the same `time` may be numbered in another order than in the file",
-        );
         return Ok(verdict);
     }
 
     for _ in 0..(MAX_CHECKED_EVENTS / lines.len()).clamp(1, MAX_ORDERS) {
-        verdict = check_text(&join(&lines), Order::Possible)?;
+        verdict = check_lines(&lines, survey, Order::Possible)?;
         if verdict.validity != Validity::Invalid {
             verdict.warn(
                 CaveatKind::EqualTimes,
-                "the history is invalid in the order of its lines, but not in another order of the \
-                 events of different processes with the same `time`; if the lines are in their \
-                 true order, remove `time`",
+                "the history is invalid in one order of the events of different processes with \
+                 the same `time`, but not in another; if the lines are in their true order, \
+                 remove `time`",
             );
             return Ok(verdict);
         }
@@ -170,7 +176,7 @@ fn search_orders(
             break;
         }
 
-        let involved = Ties(&cited_times(&verdict, &lines) & &ambiguous.0);
+        let involved = Ties(&cited_times(&verdict, &lines, survey.numbering) & &ambiguous.0);
         let suspects = if involved.0.is_empty() {
             &ambiguous
         } else {
@@ -186,57 +192,6 @@ fn search_orders(
         verdict.anomalies[0].kind
     );
     Ok(Verdict::unknown(AnomalyKind::Undecided, text))
-}
-
-/// Splits a well-formed history into events. Returns `None` if the order of its lines must be
-/// trusted, because Swelkie recorded it, or because its timestamps are missing, out of order or all
-/// equal.
-fn read_lines(bytes: &[u8]) -> Option<Vec<Line<'_>>> {
-    let mut source = Source::new(bytes).ok()?;
-    let mut lines: Vec<Line> = Vec::new();
-    let mut invocations = 0_usize;
-    let mut is_own = true;
-    while let Some(event) = source.next_event().ok()? {
-        let process = event.process?.parse().ok();
-        let time = match process {
-            Some(_) => event.time?.parse().ok()?,
-            None => lines.last().map_or(0, |line| line.time),
-        };
-
-        // Swelkie numbers the invocations in order, and names their clients.
-        let is_invocation = process.is_some() && name(event.kind).as_deref() == Some("invoke");
-        if is_invocation {
-            is_own &= event.op.map(str::parse) == Some(Ok(invocations)) && event.client().is_some();
-            invocations += 1;
-        }
-        let is_probe = event.progress == Some("true");
-        lines.push(Line {
-            text: source.event_text(),
-            time,
-            process,
-            is_invocation,
-            is_probe,
-        });
-    }
-
-    // Count as probes only those at the end of their process. `--availability majority` also sends
-    // probes earlier, and moving those lines would reorder the events of a process.
-    let mut continuing = BTreeSet::new();
-    for line in lines.iter_mut().rev() {
-        if !line.is_probe {
-            continuing.insert(line.process);
-        }
-        line.is_probe = !continuing.contains(&line.process);
-    }
-
-    let start = lines.iter().find(|line| line.is_invocation)?.time;
-    let has_clock = lines.is_sorted_by_key(|line| line.time) && start < lines.last()?.time;
-    (has_clock && !is_own).then_some(lines)
-}
-
-fn join(lines: &[Line]) -> Vec<u8> {
-    let texts: Vec<&str> = lines.iter().map(|line| line.text).collect();
-    texts.join("\n").into_bytes()
 }
 
 /// Orders each of the `ties` so that as many operations overlap as the order within each process
@@ -277,10 +232,7 @@ fn reorder(lines: &mut [Line], ties: &Ties, rng: &mut Rng) -> Ties {
 }
 
 /// Returns the times of the anomalies in `verdict`, and of the events of their operations.
-///
-/// With independent keys, operations are numbered per key, so these times may be wrong. That makes
-/// the search less efficient, but cannot make its verdict wrong.
-fn cited_times(verdict: &Verdict, lines: &[Line]) -> BTreeSet<Nanos> {
+fn cited_times(verdict: &Verdict, lines: &[Line], numbering: Numbering) -> BTreeSet<Nanos> {
     let mut times = BTreeSet::new();
     let mut cited = BTreeSet::<usize>::new();
     for anomaly in &verdict.anomalies {
@@ -288,19 +240,15 @@ fn cited_times(verdict: &Verdict, lines: &[Line]) -> BTreeSet<Nanos> {
         cited.extend(&anomaly.operations);
     }
 
-    // The index of the latest operation of each process.
-    let mut latest = BTreeMap::new();
-    let mut invocations = 0;
-    for line in lines {
+    // An operation is cited by its last event, so remember when each process last invoked one.
+    let mut invoked = BTreeMap::new();
+    for line in lines.iter().filter(|line| line.process.is_some()) {
         if line.is_invocation {
-            latest.insert(line.process, invocations);
-            invocations += 1;
+            invoked.insert(line.process, line.time);
         }
-        if latest
-            .get(&line.process)
-            .is_some_and(|index| cited.contains(index))
-        {
+        if cited.contains(&line.place.number(numbering)) {
             times.insert(line.time);
+            times.extend(invoked.get(&line.process));
         }
     }
     times

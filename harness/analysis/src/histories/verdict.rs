@@ -3,17 +3,19 @@
 use std::io::Read;
 
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, CaveatKind, Metric, Operation, Outcome, Phase, Validity, Verdict,
-    coverage, stats, transactions,
+    Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Verdict, coverage, stats,
+    transactions,
 };
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{FinalReads, ImportedHistory, Workload, progress};
 
 use super::error::Error;
-use super::independent;
 use super::initial::InitialValue;
 use super::reader::Recording;
-use super::ties::{self, Order};
+use super::sequence::{Sequence, Survey};
+use super::source::read_text;
+use super::ties::Order;
+use super::{citations, independent, order};
 use crate::check::headline;
 
 /// Reads and checks a history of `workload`.
@@ -36,44 +38,44 @@ pub fn check_from(
 ) -> Result<Verdict, Error> {
     // Registers start with null by default.
     let initial = initial.filter(|value| value.json() != "null");
-    let mut bytes = Vec::new();
-    input.read_to_end(&mut bytes)?;
+    let text = read_text(input)?;
     let has_final_state = workload.properties().final_state.is_some();
-    ties::check(&bytes, has_final_state, |bytes, order| {
-        check_text(bytes, order, workload, initial)
+    order::check(&text, has_final_state, |sequence, order| {
+        check_sequence(sequence, order, workload, initial)
     })
 }
 
-/// Checks the history in `bytes` under one assumption about its `order`.
-fn check_text(
-    bytes: &[u8],
+/// Checks a `sequence` of events under one assumption about its `order`.
+fn check_sequence(
+    sequence: Sequence,
     order: Order,
     workload: &dyn Workload,
     initial: Option<&InitialValue>,
-) -> Result<Verdict, Error> {
+) -> Result<(Verdict, Survey), Error> {
     // First read the history without independent keys. A value such as `[1, 2]` is taken for
     // `[key, value]` only if that fails.
-    let error = match Recording::parse(bytes, workload, initial, &[]) {
+    let error = match Recording::parse(sequence, workload, initial, &[]) {
         Ok(mut recording) => {
             order.apply(&mut recording.history);
-            return Ok(check_recording(recording, workload, initial));
+            let survey = recording.survey;
+            return Ok((check_recording(recording, workload, initial), survey));
         }
         // Do not try independent keys for registers, whose values already include a key.
-        Err(error) if matches!(workload.schema(), Schema::Registers) => error,
-        Err(error) => match independent::read(bytes, workload, initial) {
-            Ok(mut recordings) => {
-                for (_, recording) in &mut recordings {
-                    order.apply(&mut recording.history);
-                }
-                return Ok(independent::check(recordings, workload, initial));
-            }
-            // Report the error of the attempt that got further, which is probably the intended
-            // format.
-            Err(keyed) if keyed.line() > error.line() => keyed,
-            Err(_) => error,
-        },
+        Err(error) if matches!(workload.schema(), Schema::Registers) => return Err(error),
+        Err(error) => error,
     };
-    error.into_verdict()
+
+    match independent::read(sequence, workload, initial) {
+        Ok((mut recordings, survey)) => {
+            for (_, recording) in &mut recordings {
+                order.apply(&mut recording.history);
+            }
+            Ok((independent::check(recordings, workload, initial), survey))
+        }
+        // Report the error of the attempt that got further, which is probably the intended format.
+        Err(keyed) if keyed.line() > error.line() => Err(keyed),
+        Err(_) => Err(error),
+    }
 }
 
 /// Checks a history that has been read. Registers start with `initial`, or else with null.
@@ -97,20 +99,15 @@ pub(super) fn check_recording(
     verdict
 }
 
-/// Adds the statistics and caveats of `recording` to its verdict. Removes the nodes and times that
-/// the reader made up because the history did not state them.
+/// Adds the statistics of `recording` to its verdict, and puts the evidence in terms of the file.
+/// That removes the nodes and times that the reader made up, and renumbers the operations.
 pub(super) fn add_facts(recording: &Recording, verdict: &mut Verdict) {
-    if recording.clock.decreased {
-        verdict.warn(
-            CaveatKind::UnorderedTimes,
-            "`time` decreases in places; events were checked in the order of the file",
-        );
-    }
     verdict
         .metrics
         .0
         .extend(stats::metrics(&recording.history).0);
     remove_placeholders(recording, verdict);
+    citations::renumber(&recording.history, verdict);
 }
 
 fn is_ok(operation: &Operation) -> bool {
@@ -119,11 +116,10 @@ fn is_ok(operation: &Operation) -> bool {
 
 /// Removes made-up nodes and unreliable times from the verdict.
 fn remove_placeholders(recording: &Recording, verdict: &mut Verdict) {
-    // Durations are removed only if timestamps are missing. Points in time are removed from any
-    // `untimed` history, which includes one whose timestamps are merely out of order.
-    if recording.clock.missing {
+    if recording.history.untimed {
         let metrics = &mut verdict.metrics.0;
         metrics.retain(|_, metric| !matches!(metric, Metric::Duration(_)));
+        metrics.remove("ops.rate");
     }
 
     if recording.nodes.is_empty() {

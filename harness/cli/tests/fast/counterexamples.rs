@@ -12,7 +12,8 @@ use swelkie_workloads::registry::{self, Options};
 use crate::common::{Run, swelkie, text};
 
 /// Returns a history of operations that do not overlap. Operation `i` has `f`, a value and a
-/// completion type. It runs on node `n{i}`, from second `2i + 1` to second `2i + 2`.
+/// completion type. It runs on node `n{i}`, from second `2i + 1` to second `2i + 2`, and completes
+/// on line `2i + 2`.
 fn sequence(operations: &[(&str, Value, &str)]) -> String {
     let events = (0_u64..)
         .zip(operations)
@@ -54,11 +55,11 @@ fn stale_read_names_its_source() {
     let found = counterexample("lin-kv", &stale_read());
     assert_eq!(
         found["reason"],
-        json!({"type": "stale", "source": 0, "newer": 1})
+        json!({"type": "stale", "source": 2, "newer": 4})
     );
     assert_eq!(
         (&found["order"], &found["offender"]),
-        (&json!([0, 1]), &json!(2))
+        (&json!([2, 4]), &json!(6))
     );
     assert_eq!(found["operations"][2]["node"], "n2");
     assert_eq!(found["operations"][2]["invoked_ns"], 5_000_000_000_u64);
@@ -74,7 +75,7 @@ fn observed_write_can_be_overwritten() {
     ]);
     assert_eq!(
         counterexample("lin-kv", &history)["order"],
-        json!([0, 1, 2])
+        json!([2, 4, 6])
     );
     let html = render_history("lin-kv", "", &check("lin-kv", &history), None);
     assert_eq!(heading(&html), "Stale read on n3");
@@ -82,7 +83,7 @@ fn observed_write_can_be_overwritten() {
 
 #[test]
 fn stale_node_is_blamed_despite_indeterminate_write() {
-    // The indeterminate write explains operation 3, so the first invalid prefix ends on n1.
+    // The indeterminate write explains the read on line 8, so the first invalid prefix ends on n1.
     let history = sequence(&[
         ("write", json!([7, 4]), "ok"),
         ("write", json!([7, 4]), "info"),
@@ -92,8 +93,8 @@ fn stale_node_is_blamed_despite_indeterminate_write() {
     ]);
     let verdict = check("lin-kv", &history.replace("n3", "n0").replace("n4", "n1"));
     let anomaly = &verdict.anomalies[0];
-    assert_eq!(anomaly.operations[0], 3, "{}", anomaly.text);
-    assert_eq!(json!(anomaly.counterexample)["offender"], 3);
+    assert_eq!(anomaly.operations[0], 8, "{}", anomaly.text);
+    assert_eq!(json!(anomaly.counterexample)["offender"], 8);
     let html = render_history("lin-kv", "", &verdict, None);
     assert_eq!(heading(&html), "Stale read on n0");
     insta::assert_snapshot!(anomaly.text);
@@ -215,8 +216,8 @@ fn edges_connect_the_steps_that_cause_them() {
     assert_eq!(
         edges,
         [
-            json!([0, 0, "wr", 1, 1, "5", "3"]),
-            json!([1, 0, "rw", 0, 1, "6", "1"])
+            json!([4, 0, "wr", 5, 1, "5", "3"]),
+            json!([5, 0, "rw", 4, 1, "6", "1"])
         ]
     );
 }
@@ -285,5 +286,5 @@ fn heading_names_no_arrow_that_the_cycle_lacks() {
         &check("txn-rw-register", &history),
         None,
     );
-    assert_eq!(heading(&html), "Dependency cycle between T0 and T1");
+    assert_eq!(heading(&html), "Dependency cycle between T2 and T4");
 }

@@ -866,7 +866,7 @@ fn initial_value_is_not_an_operation() {
         histories::check_from(&mut history.as_bytes(), &*workload, Some(&initial)).unwrap();
     let mut cited = verdict.anomalies[0].operations.clone();
     cited.sort_unstable();
-    assert_eq!(cited, [0, 1]);
+    assert_eq!(cited, [2, 4]);
     assert_eq!(verdict.metrics.get("ops.count").unwrap().as_f64(), 2.0);
 }
 
