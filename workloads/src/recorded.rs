@@ -118,6 +118,28 @@ impl Schema {
         }
     }
 
+    /// Returns `true` if another tool records operations named `f` that say nothing about the data.
+    #[must_use]
+    pub fn ignores(self, f: &str) -> bool {
+        // Jepsen's kafka test logs the state of the brokers before its final polls.
+        self.has_logs() && f == "debug-topic-partitions"
+    }
+
+    /// Returns `true` if an `ok` completion with this `value`, which need not be canonical, has no
+    /// result and is therefore indeterminate.
+    ///
+    /// Maelstrom ends a kafka history with such polls. They are not empty polls, which would claim
+    /// that the logs have no further messages.
+    #[must_use]
+    pub fn lacks_result(self, f: &str, value: &str) -> bool {
+        self.has_logs()
+            && f == kafka::POLL
+            && matches!(
+                serde_json::from_str::<[[&str; 1]; 1]>(value),
+                Ok([[kafka::POLL]])
+            )
+    }
+
     /// Returns `true` if the workload generates operations and checks their history.
     #[must_use]
     pub fn is_checked(self) -> bool {

@@ -35,7 +35,7 @@ pub(super) struct Event<'a> {
     pub recovery: Option<&'a str>,
     pub progress: Option<&'a str>,
     pub value_omitted: Option<&'a str>,
-    value: Option<&'a str>,
+    pub value: Option<&'a str>,
     key: Option<&'a str>,
     rewind: Option<&'a str>,
     error: Option<&'a str>,

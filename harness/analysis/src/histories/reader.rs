@@ -183,6 +183,10 @@ impl<'a> Reader<'a> {
         let Ok(process) = event.process.map(str::parse).transpose() else {
             return self.on_nemesis_event(event);
         };
+        let schema = self.workload.schema();
+        if name(event.f).is_some_and(|f| schema.ignores(&f)) {
+            return Ok(());
+        }
         let mut process = self.resolve_process(process, event)?;
         let f = self.function(event)?;
 
@@ -191,6 +195,13 @@ impl<'a> Reader<'a> {
                 return Err(EventError::UnexpectedInvocation { process });
             }
             Some("invoke") => return self.invoke(process, f, event, stamp),
+            Some("ok")
+                if event
+                    .value
+                    .is_some_and(|value| schema.lacks_result(f, value)) =>
+            {
+                Outcome::Info
+            }
             Some("ok") => Outcome::Ok,
             Some("fail") => Outcome::Fail,
             // Jepsen records a deliberate client crash as `info`.

@@ -103,13 +103,27 @@ impl<'a> Source<'a> {
             }
             // A Clojure record starts with a tag.
             '{' | '#' => self.edn_event().map(Some),
-            _ => {
-                let found = short(self.rest.lines().next().unwrap_or_default());
-                Err(self.error(format!(
-                    "expected an event such as {EXAMPLE}, found `{found}`"
-                )))
-            }
+            _ => Err(self.not_an_event()),
         }
+    }
+
+    /// Returns the error for unread text that does not start with an event.
+    fn not_an_event(&self) -> Error {
+        let line = self.rest.lines().next().unwrap_or_default();
+
+        // A row of `history.txt` has an optional index, a process, and then the type of the event.
+        let mut columns = line.split_whitespace().take(3);
+        if columns.any(|column| matches!(column, ":invoke" | ":ok" | ":fail" | ":info")) {
+            return self.error(
+                "this looks like history.txt, a table that Jepsen and Maelstrom write for people \
+                 to read\nhelp: check history.edn instead, which they write to the same directory",
+            );
+        }
+
+        let found = short(line);
+        self.error(format!(
+            "expected an event such as {EXAMPLE}, found `{found}`"
+        ))
     }
 
     /// Skips whitespace, comments and discarded EDN forms, and returns the next character.

@@ -89,6 +89,69 @@ fn parses_multiline_jepsen_edn() {
 }
 
 #[test]
+fn poll_without_a_result_is_indeterminate() {
+    let sent = "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]";
+    let polled = "poll [[:poll]] -> ok [[:poll {9 [[0 1]]}]]";
+    let history = |more: &str, result: &str| {
+        let last = format!("; poll [[:poll]] -> ok {result}").repeat(20);
+        edn(&format!("{sent}; {polled}{more}{last}"))
+    };
+
+    let complete = verdict("kafka", &history("", "[[:poll]]"));
+    assert_eq!(complete.validity, Valid, "{complete:?}");
+    assert_eq!(complete.metrics.count_of("ops.poll.info"), 20);
+    assert!(try_verdict("kafka", &history("", "[[:pull]]")).is_err());
+
+    // Only empty polls claim that a later message is not there.
+    let later = "; send [[:send 9 2]] -> ok [[:send 9 [1 2]]]; assign {9 1} -> ok {9 1}";
+    for (result, kind) in [("[[:poll]]", "not-polled"), ("[[:poll {}]]", "unseen")] {
+        let verdict = verdict("kafka", &history(later, result));
+        assert_eq!(verdict.anomalies[0].kind, kind);
+    }
+}
+
+#[test]
+fn skips_debugging_operations_of_jepsen() {
+    let debug =
+        "debug-topic-partitions (9) -> ok {:node n1}; debug-topic-partitions (9) -> info (9)";
+    for (offset, expected) in [(0, Valid), (1, Invalid)] {
+        let history = edn(&format!(
+            "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]; {debug}; \
+             poll [[:poll]] -> ok [[:poll {{9 [[{offset} 1]]}}]]"
+        ));
+        let verdict = verdict("kafka", &history);
+        assert_eq!(verdict.validity, expected);
+        assert_eq!(verdict.metrics.count_of("ops.count"), 2);
+    }
+    assert!(try_verdict("lin-kv", &edn(debug)).is_err());
+}
+
+#[test]
+fn table_of_events_points_to_the_edn_file() {
+    for table in [
+        "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t[]\n",
+        ":nemesis\t:info\t:start\tnil\n",
+        "0   3   :invoke :read nil\n",
+    ] {
+        let output = check("broadcast", &[], table);
+        assert_eq!(output.status.code(), Some(254));
+        let error = text(&output.stderr);
+        assert!(error.contains("check history.edn"), "{error}");
+    }
+}
+
+#[test]
+fn joined_logs_on_stdin_are_ambiguous() {
+    let history = r#"{"process": 1, "type": "invoke", "f": "read", "value": null, "time": 1700000003.25}
+{"process": 1, "type": "ok", "f": "read", "value": null, "time": 1700000003.5}
+{"process": 0, "type": "invoke", "f": "write", "value": 1, "time": 1700000001.25}
+{"process": 0, "type": "ok", "f": "write", "value": 1, "time": 1700000001.5}"#;
+    let output = check("lin-kv", &[], history);
+    assert_eq!(output.status.code(), Some(2));
+    insta::assert_snapshot!(text(&output.stdout));
+}
+
+#[test]
 fn rejects_malformed_histories() {
     let event =
         |kind: &str| format!(r#"{{"process":0,"type":"{kind}","f":"poll","value":[["poll"]]}}"#);
@@ -681,6 +744,7 @@ fn malformed_input_names_its_line() {
         (4, "lin-kv", format!("[{write}]\n{write}")),
         (3, "lin-kv", write + &"{".repeat(100_000)),
         (1, "lin-kv", edn("cas 3 -> ok 3")),
+        (2, "lin-kv", edn(r#"write 1 -> ok 1 :time "12:00""#)),
         (1, "bank", edn("transfer {:from 0 :to 1} -> ok nil")),
         (2, "bank", edn("read nil -> ok 100")),
         (1, "queue", edn("enqueue nil -> ok nil")),
