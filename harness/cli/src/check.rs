@@ -45,7 +45,7 @@ pub(crate) struct CheckArguments {
     workload: Option<String>,
     /// Check that the history is linearizable, using this program as the model of a correct system
     #[arg(long, value_name = "PROGRAM")]
-    #[arg(conflicts_with_all = ["consistency_models", "duplicates", "negative_balances", "initial_value"])]
+    #[arg(conflicts_with_all = ["duplicates", "negative_balances", "initial_value"])]
     model: Option<PathBuf>,
     /// Wait this long for each answer of --model [default: 1m]
     #[arg(long, value_name = "TIME", conflicts_with = "workload", value_parser = parse::positive_seconds)]
@@ -229,14 +229,47 @@ fn check_workload(
         .map_err(usage_error)
 }
 
+/// Returns the workload that a user means by `--model name`. elle-cli selects its checkers that way.
+fn workload_for_model(name: &str) -> Option<&'static str> {
+    match name {
+        "list-append" | "elle-list-append" => Some("txn-list-append"),
+        "rw-register" | "elle-rw-register" => Some("txn-rw-register"),
+        "cas-register" | "knossos-cas-register" => Some("lin-kv"),
+        "counter" | "jepsen-counter" => Some("g-counter"),
+        "set" | "set-full" | "jepsen-set" | "jepsen-set-full" => Some("g-set"),
+        "jepsen-bank" => Some("bank"),
+        _ => registry::checked_names().find(|&workload| workload == name),
+    }
+}
+
 fn check_model(arguments: &CheckArguments, harness: &Harness) -> Result<Verdict> {
     let spec = RunSpec {
         model: arguments.model.clone(),
         checker_timeout: arguments.checker_timeout,
         ..RunSpec::default()
     };
-    let model = swelkie::internal::model_program(&spec, harness).map_err(usage_error)?;
+    let model = swelkie::internal::model_program(&spec, harness);
+    if model.is_err()
+        && let Some(name) = arguments.model.as_deref().filter(|name| !name.is_file())
+        && let Some(workload) = name.to_str().and_then(workload_for_model)
+    {
+        bail_usage!(
+            "--model takes a program of your own, and there is none called {}\n\
+             help: to use the built-in checker, pass `-w {workload}` instead",
+            name.display()
+        );
+    }
+    let model = model.map_err(usage_error)?;
     let model = model.expect("--model is required without --workload");
+
+    // Report this conflict only now, because the users of elle-cli pass both options, and need the
+    // help above.
+    if !arguments.consistency_models.is_empty() {
+        bail_usage!(
+            "--consistency-models cannot be used with --model, which always checks that the \
+             history is linearizable"
+        );
+    }
 
     // The model needs no stop signal. A signal ends this process, and the supervisor process then
     // kills the model.

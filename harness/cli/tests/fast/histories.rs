@@ -19,6 +19,7 @@ use swelkie_engine::Rate;
 use swelkie_workloads::Workload;
 use swelkie_workloads::registry::{self, Options};
 
+use crate::common::project::Project;
 use crate::common::{Run, program, swelkie, text};
 
 /// Runs `swelkie check` with `history` on stdin.
@@ -137,6 +138,32 @@ fn table_of_events_points_to_the_edn_file() {
         assert_eq!(output.status.code(), Some(254));
         let error = text(&output.stderr);
         assert!(error.contains("check history.edn"), "{error}");
+    }
+}
+
+#[test]
+fn name_of_a_model_points_to_its_workload() {
+    let project = Project::new();
+    project.write("h.edn", "");
+    project.write("set", "");
+    project.write_script("counter", "exit 1");
+    for (arguments, expected) in [
+        ("list-append", "`-w txn-list-append`"),
+        (
+            "rw-register --consistency-models serializable",
+            "`-w txn-rw-register`",
+        ),
+        ("kafka", "`-w kafka`"),
+        // These are the user's own files.
+        ("set", "is not executable"),
+        (
+            "counter --consistency-models serializable",
+            "cannot be used with --model",
+        ),
+    ] {
+        let output = project.run(&format!("check h.edn --model {arguments}"));
+        assert_eq!(output.status, 254, "{output}");
+        assert!(output.stderr.contains(expected), "{output}");
     }
 }
 
