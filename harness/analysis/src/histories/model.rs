@@ -11,7 +11,7 @@ use swelkie_workloads::registry::{self, Options};
 use super::error::Error;
 use super::order;
 use super::reader::Recording;
-use super::source::read_text;
+use super::source::decode;
 use super::verdict::add_facts;
 use crate::check::external::model_verdict;
 
@@ -31,7 +31,10 @@ pub fn check_with_model(
     input: &mut dyn Read,
     mut run_model: impl FnMut(&History) -> ModelOutput,
 ) -> Result<Verdict, Error> {
-    let text = read_text(input)?;
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+    let text = decode(&bytes)?;
+
     let workload = any_operations();
     order::check(&text, false, |sequence, order| {
         let mut recording = Recording::parse(sequence, &*workload, None, &[])?;

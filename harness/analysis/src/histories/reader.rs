@@ -15,7 +15,7 @@ use super::error::{Error, EventError, unexpected};
 use super::event::{Event, flag, name};
 use super::initial::InitialValue;
 use super::sequence::{Place, Sequence, Stamp, Survey};
-use super::source::read_text;
+use super::source::decode;
 
 /// Reads the part of a history that `workload` checks.
 ///
@@ -54,7 +54,10 @@ impl Recording {
         initial: Option<&InitialValue>,
         known_nodes: &[String],
     ) -> Result<Recording, Error> {
-        let text = read_text(input)?;
+        let mut bytes = Vec::new();
+        input.read_to_end(&mut bytes)?;
+        let text = decode(&bytes)?;
+
         let mut recording =
             Recording::parse(Sequence::File(&text), workload, initial, known_nodes)?;
 

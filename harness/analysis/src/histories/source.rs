@@ -1,8 +1,8 @@
 //! Splits the text of a history into events, and tracks line numbers.
 
-use std::io::Read;
+use std::borrow::Cow;
 
-use swelkie_protocol::text::{excerpt, short};
+use swelkie_protocol::text::{encoding, excerpt, short};
 
 use super::edn;
 use super::error::Error;
@@ -10,13 +10,12 @@ use super::event::Event;
 
 const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
 
-/// Reads the whole text of a history.
-pub(super) fn read_text(input: &mut dyn Read) -> Result<String, Error> {
-    let mut bytes = Vec::new();
-    input.read_to_end(&mut bytes)?;
-    String::from_utf8(bytes).map_err(|error| Error::Malformed {
-        line: 1 + count_newlines(&error.as_bytes()[..error.utf8_error().valid_up_to()]),
-        message: "invalid UTF-8; expected uncompressed JSON or EDN".to_owned(),
+/// Returns the text of a history file.
+pub(super) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
+    encoding::decode(bytes).map_err(|error| Error::Malformed {
+        line: error.line,
+        message: "invalid UTF-8; expected uncompressed JSON or EDN that is saved as UTF-8"
+            .to_owned(),
     })
 }
 
@@ -43,8 +42,7 @@ pub(super) struct Source<'a> {
 
 impl<'a> Source<'a> {
     pub(super) fn new(text: &'a str) -> Source<'a> {
-        // U+FEFF is the byte order mark.
-        let rest = edn::skip_blanks(text.trim_start_matches('\u{feff}'));
+        let rest = edn::skip_blanks(text);
         let (closing, rest) = match rest.as_bytes() {
             [b'[', ..] => (Some(']'), &rest[1..]),
             [b'(', ..] => (Some(')'), &rest[1..]),
@@ -63,7 +61,7 @@ impl<'a> Source<'a> {
     /// Makes the current event start at `rest`, which is the end of the text.
     fn start_at(&mut self, rest: &str) {
         let start = self.text.len() - rest.len();
-        self.line += count_newlines(&self.text.as_bytes()[self.start..start]);
+        self.line += count_newlines(&self.text[self.start..start]);
         self.start = start;
     }
 
@@ -178,6 +176,6 @@ impl<'a> Source<'a> {
     }
 }
 
-fn count_newlines(bytes: &[u8]) -> usize {
-    bytes.iter().map(|&byte| usize::from(byte == b'\n')).sum()
+fn count_newlines(text: &str) -> usize {
+    text.bytes().map(|byte| usize::from(byte == b'\n')).sum()
 }

@@ -13,7 +13,7 @@ use super::error::Error;
 use super::initial::InitialValue;
 use super::reader::Recording;
 use super::sequence::{Sequence, Survey};
-use super::source::read_text;
+use super::source::decode;
 use super::ties::Order;
 use super::{citations, independent, order};
 use crate::check::headline;
@@ -38,7 +38,10 @@ pub fn check_from(
 ) -> Result<Verdict, Error> {
     // Registers start with null by default.
     let initial = initial.filter(|value| value.json() != "null");
-    let text = read_text(input)?;
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+    let text = decode(&bytes)?;
+
     let has_final_state = workload.properties().final_state.is_some();
     order::check(&text, has_final_state, |sequence, order| {
         check_sequence(sequence, order, workload, initial)

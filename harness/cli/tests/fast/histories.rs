@@ -395,6 +395,27 @@ fn parses_histories_wrapped_in_collections() {
 }
 
 #[test]
+fn encoding_does_not_change_the_verdict() {
+    let workload = registry::build("lin-kv", &Options::default()).unwrap();
+    let check = |bytes: &[u8]| histories::check(&mut &*bytes, &*workload);
+    let history = edn("write \"é\" -> ok nil; read nil -> ok nil");
+    let expected = check(history.as_bytes()).unwrap();
+    assert_eq!(expected.validity, Invalid);
+
+    let marked = format!("\u{feff}{}", history.replace('\n', "\r\n"));
+    for bytes in [
+        marked.as_bytes().to_vec(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+    ] {
+        assert_eq!(check(&bytes).unwrap(), expected);
+    }
+
+    let error = check(b"\n{:value \"\xe9\"}").unwrap_err().to_string();
+    assert!(error.starts_with("line 2: invalid UTF-8"), "{error}");
+}
+
+#[test]
 fn transactions_need_no_f() {
     let history = edn("txn [[:w x 1]] -> ok [[:w x 1]]; txn [[:r x]] -> ok [[:r x nil]]")
         .replace(":f :txn", "");
