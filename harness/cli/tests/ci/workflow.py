@@ -74,7 +74,7 @@ with tempfile.TemporaryDirectory() as temporary:
     assert "::error" not in valid.stdout and "✅" in summary.read_text(), valid.stdout
     bad = run("Test the nodes", checkout / "sub", ARGUMENTS=arguments + " --rate 20 -- crash", **env)
     assert bad.returncode == 1, bad
-    assert bad.stdout.count("\n::error title=echo.my-node · no faults · seed 1,file=my-node::INVALID") == 1, bad.stdout
+    assert bad.stdout.count("\n::error title=echo.my-node · no faults · seed 1,file=sub/my-node::INVALID") == 1, bad.stdout
     assert "❌" in summary.read_text() and "<details>" in summary.read_text()
     assert (checkout / "swelkie-junit.xml").exists() and (checkout / "swelkie-store/echo").is_dir()
 

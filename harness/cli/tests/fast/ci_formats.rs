@@ -13,6 +13,8 @@ use swelkie_report::ci::{
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
+use crate::common::project::Project;
+
 /// Text with metacharacters of XML, Markdown, HTML, terminals and CI logs.
 const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{202e}\u{feff}\u{fffe}\u{ffff}\r\n::error::x\n\
     ##[group]y | <img src=x onerror=a()> **b** `c` [d](e) [[ATTACHMENT|/etc/passwd]] \"f\" 'g', %0A:: @h";
@@ -290,7 +292,15 @@ fn parse_commands(log: &str) -> Vec<(String, String)> {
 
 #[test]
 fn annotation_escapes_node_output() {
-    let results = results(vec![Case::from_report("a", hostile_report())]);
+    let project = Project::new();
+    let script = "a,line=1::b\n%0A.py";
+    project.write(".git/HEAD", "");
+    project.write(script, "");
+    let mut report = hostile_report();
+    report.run.working_directory = Some(project.root().to_owned());
+    report.spec.args = Some(vec![script.into()]);
+
+    let results = results(vec![Case::from_report("a", report)]);
     let log = annotations(Provider::GitHub, &results);
     let parse_commands = parse_commands(&log);
     let [(command, data)] = parse_commands.as_slice() else {
@@ -440,24 +450,37 @@ fn provider_is_detected_from_environment() {
 }
 
 #[test]
-fn annotated_file_is_inside_the_checkout() {
-    let file = |target: &str| {
-        let mut report = report(&[], 1);
+fn annotated_file_is_a_script_relative_to_the_repository() {
+    let project = Project::new();
+    project.write("repo/.git/HEAD", "");
+    project.write("repo/sub/target/node", "\x7fELF\0");
+    for script in ["repo/sub/node.py", "repo/other.py", "outside.py"] {
+        project.write(script, "print()");
+    }
+
+    let builtin = report(&[], 1);
+    let file = |directory: &str, words: &[&str]| {
+        let mut report = builtin.clone();
+        report.run.working_directory = Some(project.path(directory));
         report.spec.builtin = None;
-        report.spec.bin = Some(vec![NodePath::new(target)]);
+        report.spec.bin = Some(vec![NodePath::new(words[0])]);
+        report.spec.args = Some(words[1..].iter().map(Into::into).collect());
         Case::from_report("a", report).file()
     };
-    assert_eq!(
-        file("./nodes/./my_node.py").as_deref(),
-        Some("nodes/my_node.py")
-    );
-    assert_eq!(file("/usr/bin/python3"), None);
-    assert_eq!(file("../my_node.py"), None);
-    assert_eq!(
-        Case::from_report("a", report(&[], 1)).file(),
-        None,
-        "built-in"
-    );
+    let absolute = project.path("repo/other.py");
+    for (words, expected) in [
+        (&["./node.py"][..], Some("sub/node.py")),
+        (&["python3", "-u", "node.py", "0"], Some("sub/node.py")),
+        (&["../other.py", "node.py"], Some("other.py")),
+        (&[absolute.to_str().unwrap()], Some("other.py")),
+        (&["python3", "-m", "target"], None),
+        (&["target/node"], None),
+        (&["../../outside.py"], None),
+    ] {
+        assert_eq!(file("repo/sub", words).as_deref(), expected, "{words:?}");
+    }
+    assert_eq!(file(".", &["outside.py"]), None, "no repository");
+    assert_eq!(Case::from_report("a", builtin).file(), None);
 }
 
 #[test]

@@ -8,8 +8,7 @@
 //!            └─► Provider::section ──► job log          GitHub, GitLab
 //! ```
 //!
-//! The renderers are pure functions. Only [`Attachments`] reads files, and only [`write_junit`]
-//! writes one.
+//! Only [`Attachments`] and [`Case::file`] read files, and only [`write_junit`] writes one.
 //!
 //! Every output can contain text from nodes, so each renderer escapes it for its format. Node
 //! output never becomes a tag, a link, a workflow command or an attachment.
@@ -19,11 +18,12 @@ mod github;
 mod gitlab;
 mod junit;
 mod markdown;
+mod source_file;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use swelkie_analysis::warnings::Warnings;
@@ -263,25 +263,14 @@ impl Case {
         }
     }
 
-    /// Returns the path of the node program relative to the checkout. Returns `None` if there is no
-    /// report, the node is built in, or the path is absolute or contains `..`.
+    /// Returns the path of the node's script relative to the root of its repository. Returns `None`
+    /// if there is no report, or if the node is not a script in a repository.
     #[must_use]
     pub fn file(&self) -> Option<String> {
-        let spec = &self.report()?.spec;
-        if spec.builtin.is_some() {
-            return None;
-        }
-
-        let path = PathBuf::from(spec.target());
-        let mut relative = PathBuf::new();
-        for part in path.components() {
-            match part {
-                Component::Normal(part) => relative.push(part),
-                Component::CurDir => {}
-                _ => return None,
-            }
-        }
-        Some(relative.to_string_lossy().into_owned())
+        let report = self
+            .report()
+            .filter(|report| report.spec.builtin.is_none())?;
+        source_file::of_run(report)
     }
 
     /// Returns the kind of the first anomaly, such as `lost`, if the case failed. Otherwise returns
