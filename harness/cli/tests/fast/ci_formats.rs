@@ -483,6 +483,67 @@ fn annotated_file_is_a_script_relative_to_the_repository() {
     assert_eq!(Case::from_report("a", builtin).file(), None);
 }
 
+/// The size of a JUnit file from which GitLab ignores it.
+const GITLAB_LIMIT: usize = 30_000_000;
+
+#[test]
+fn large_junit_file_drops_the_details_of_later_failures() {
+    let tail = StderrTail {
+        node: "n0".to_owned(),
+        text: format!("{}\n", "<".repeat(1000)).repeat(250).into_bytes(),
+        len: 1 << 20,
+    };
+    let attachments = |case: &Case| Attachments {
+        stderr: Vec::from_iter(case.name.starts_with("partition").then(|| tail.clone())),
+        files: Vec::new(),
+    };
+    let mut cases = vec![Case::from_report("a", report(&[], 1))];
+    cases.extend(vec![Case::from_report("b", report(&["partition"], 1)); 40]);
+
+    let xml = junit(&results(cases), &attachments);
+
+    assert!(xml.len() < GITLAB_LIMIT, "{}", xml.len());
+    let cases: Vec<&str> = xml.split("<testcase ").skip(1).collect();
+    assert_eq!(cases.len(), 41);
+    assert!(cases[1..].iter().all(|case| case.contains("reproduce: ")));
+    assert!(cases[1].contains("<system-err>"));
+    assert!(
+        cases[40].contains("The details are left out"),
+        "{}",
+        cases[40]
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn huge_junit_file_counts_the_cases_that_it_cannot_list() {
+    let passed = Case::from_report("passes", report(&[], 1));
+    let error = case_without_report(CaseOutcome::NotRun("x".repeat(3000)));
+    let mut cases = vec![passed; 10];
+    cases.extend(vec![error; 6000]);
+
+    let xml = junit(&results(cases), &no_attachments);
+
+    assert!(xml.len() < GITLAB_LIMIT, "{}", xml.len());
+    let document = parse(&xml);
+    let cases = find_all(&document, "testcase");
+    let (last, listed) = cases.split_last().unwrap();
+    assert!(listed.iter().all(|&case| status(case).0 == "error"));
+    assert_eq!(status(*last).0, "error");
+
+    let message = last.first_element_child().unwrap().attribute("message");
+    let message = message.unwrap().replace(',', "");
+    let unlisted = 6010 - listed.len();
+    assert!(
+        message.starts_with(&format!("{unlisted} more cases")),
+        "{message}"
+    );
+    assert!(
+        message.ends_with(&format!("{} of them failed", unlisted - 10)),
+        "{message}"
+    );
+}
+
 #[test]
 fn escaped_json_is_equivalent_and_inert() {
     for text in ["##[add-mask]x", "a###[group]", "#", "####"] {

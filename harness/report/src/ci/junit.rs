@@ -25,7 +25,6 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
-use rustc_hash::FxHashMap;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
@@ -33,79 +32,27 @@ use swelkie_protocol::text::{log_line, printable};
 use swelkie_store::report::Report;
 
 use super::{
-    Attachments, Case, CaseOutcome, Results, Status, fault_summary, truncate_bytes, truncate_chars,
+    Attachments, Case, CaseOutcome, Status, fault_summary, truncate_bytes, truncate_chars,
 };
 use crate::advice;
 use crate::show::timeline;
 use crate::summary::{safe, summary};
 
 /// Name-value pairs, sorted by name.
-type Properties = Vec<(String, String)>;
+pub(super) type Properties = Vec<(String, String)>;
 
 /// Maximum number of faults listed in the text of a failure.
 const MAX_FAULTS: usize = 30;
-/// Maximum size of one text element. GitLab rejects files larger than 30 MB.
+/// Maximum size of one text element.
 const MAX_TEXT_BYTES: usize = 64 << 10;
 
-/// A case and its escaped name, which is unique within its class.
-struct NamedCase<'a> {
-    case: &'a Case,
-    name: String,
-}
-
-/// Renders `results` as JUnit XML. Calls `attachments` once for each case.
-#[must_use]
-pub fn junit(results: &Results, attachments: &dyn Fn(&Case) -> Attachments) -> String {
-    // Suites are in order of first appearance.
-    let mut suites: Vec<(&str, Vec<NamedCase>)> = Vec::new();
-    for named in with_unique_names(&results.cases) {
-        match suites
-            .iter_mut()
-            .find(|(suite, _)| *suite == named.case.suite)
-        {
-            Some((_, cases)) => cases.push(named),
-            None => suites.push((&named.case.suite, vec![named])),
-        }
-    }
-
-    let mut report = quick_junit::Report::new(attribute_text(&results.name));
-    report.set_time(total_time(&results.cases));
-    for (name, cases) in &suites {
-        report.add_test_suite(test_suite(name, cases, attachments));
-    }
-
-    let xml = report.to_string().expect("writing to a string cannot fail");
-    // quick-junit always writes `skipped` on the root element, where Jenkins' schema forbids it.
-    xml.replacen(&format!(" skipped=\"{}\"", report.skipped), "", 1)
-}
-
-/// Names each case, with a numeric suffix if an earlier one has the same class and name.
-fn with_unique_names(cases: &[Case]) -> Vec<NamedCase<'_>> {
-    let mut occurrences: FxHashMap<(&str, &str), u32> = FxHashMap::default();
-    let mut named = Vec::new();
-    for case in cases {
-        let occurrence = occurrences.entry((&case.class, &case.name)).or_default();
-        *occurrence += 1;
-        let name = match *occurrence {
-            1 => attribute_text(&case.name),
-            _ => attribute_text(&format!("{} ({occurrence})", case.name)),
-        };
-        named.push(NamedCase { case, name });
-    }
-    named
-}
-
-fn total_time<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Duration {
+pub(super) fn total_time<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Duration {
     cases.into_iter().map(|case| case.duration).sum()
 }
 
-/// Builds one suite. The properties that all of its runs share are written once, on the suite.
-fn test_suite(
-    name: &str,
-    named_cases: &[NamedCase],
-    attachments: &dyn Fn(&Case) -> Attachments,
-) -> TestSuite {
-    let cases: Vec<&Case> = named_cases.iter().map(|named| named.case).collect();
+/// Builds the suite for `cases`, without adding them. Also returns the properties that all of its
+/// runs share, which are written once, on the suite.
+pub(super) fn empty_suite(name: &str, cases: &[&Case]) -> (TestSuite, Properties) {
     let reports: Vec<&Report> = cases.iter().filter_map(|case| case.report()).collect();
 
     let mut suite = TestSuite::new(attribute_text(name));
@@ -116,7 +63,7 @@ fn test_suite(
         let started = attribute_text(&first.run.started);
         suite.extra.insert("timestamp".into(), started.into());
     }
-    if let Some(file) = common_file(&cases) {
+    if let Some(file) = common_file(cases) {
         suite
             .extra
             .insert("file".into(), attribute_text(&file).into());
@@ -126,19 +73,18 @@ fn test_suite(
     for (name, value) in &shared {
         suite.add_property(Property::new(name, value));
     }
-    for NamedCase { case, name } in named_cases {
-        suite.add_test_case(test_case(case, name, &shared, &attachments(case)));
-    }
-    suite
+    (suite, shared)
 }
 
-/// Returns the path of the program under test, if it is the same for all `cases`.
+/// Returns the path of the script under test, if all `cases` start their nodes in the same way.
 fn common_file(cases: &[&Case]) -> Option<String> {
-    let file = cases.first()?.file()?;
-    cases
-        .iter()
-        .all(|case| case.file().as_ref() == Some(&file))
-        .then_some(file)
+    let first = &cases.first()?.report()?.spec;
+    let is_common = cases.iter().all(|case| {
+        case.report().is_some_and(|report| {
+            report.spec.target() == first.target() && report.spec.args() == first.args()
+        })
+    });
+    if is_common { cases[0].file() } else { None }
 }
 
 /// Returns the properties that have the same value in all `reports`.
@@ -218,11 +164,30 @@ pub(crate) fn is_key_metric(name: &str) -> bool {
     names.contains(&name) || suffixes.iter().any(|suffix| name.ends_with(suffix))
 }
 
-fn test_case(case: &Case, name: &str, shared: &Properties, attachments: &Attachments) -> TestCase {
-    let mut test_case = TestCase::new(name, test_case_status(case));
-    test_case
-        .set_classname(attribute_text(&case.class))
-        .set_time(case.duration);
+/// Builds a case with only its status and, for a failure, the command that reproduces it.
+pub(super) fn brief_case(case: &Case, name: &str) -> TestCase {
+    let mut description = case.headline().to_owned();
+    if let Some(report) = case.report() {
+        description.push_str("\n\nThe details are left out to keep this file below 30 MB.\n");
+        if !report.run.command.is_empty() {
+            let _ = writeln!(description, "reproduce: {}", report.run.command);
+        }
+    }
+    bare_case(case, name, &description)
+}
+
+/// Builds a case with all details, except for the `shared` properties.
+pub(super) fn test_case(
+    case: &Case,
+    name: &str,
+    shared: &Properties,
+    attachments: &Attachments,
+) -> TestCase {
+    let description = match case.report() {
+        Some(report) if case.status() != Status::Passed => failure_text(report),
+        _ => case.headline().to_owned(),
+    };
+    let mut test_case = bare_case(case, name, &description);
 
     let out = system_out(case, shared, attachments);
     if !out.is_empty() {
@@ -236,7 +201,16 @@ fn test_case(case: &Case, name: &str, shared: &Properties, attachments: &Attachm
     test_case
 }
 
-fn test_case_status(case: &Case) -> TestCaseStatus {
+/// Builds a case without any output. The `description` is shown unless the case has passed.
+fn bare_case(case: &Case, name: &str, description: &str) -> TestCase {
+    let mut test_case = TestCase::new(name, test_case_status(case, description));
+    test_case
+        .set_classname(attribute_text(&case.class))
+        .set_time(case.duration);
+    test_case
+}
+
+fn test_case_status(case: &Case, description: &str) -> TestCaseStatus {
     let mut status = match case.status() {
         Status::Passed => return TestCaseStatus::success(),
         Status::Failed => TestCaseStatus::non_success(NonSuccessKind::Failure),
@@ -244,14 +218,10 @@ fn test_case_status(case: &Case) -> TestCaseStatus {
         Status::Skipped => TestCaseStatus::skipped(),
     };
 
-    let description = match case.report() {
-        Some(report) => failure_text(report),
-        None => case.headline().to_owned(),
-    };
     status
         .set_type(attribute_text(case.kind()))
         .set_message(attribute_text(case.headline()))
-        .set_description(element_text(&description));
+        .set_description(element_text(description));
     status
 }
 
@@ -370,7 +340,7 @@ fn system_err(attachments: &Attachments) -> String {
 }
 
 /// Escapes and truncates `text` for use as a single-line attribute value.
-fn attribute_text(text: &str) -> String {
+pub(super) fn attribute_text(text: &str) -> String {
     /// A length limit that exceeds any name or headline that Swelkie generates.
     const MAX_CHARS: usize = 4000;
     truncate_chars(&escape_attachment_markers(&safe(text)), MAX_CHARS)

@@ -17,6 +17,7 @@ mod attachments;
 mod github;
 mod gitlab;
 mod junit;
+mod junit_file;
 mod markdown;
 mod source_file;
 
@@ -36,7 +37,7 @@ use swelkie_store::regular_file;
 use swelkie_store::report::Report;
 
 pub use attachments::{Attachments, StderrTail};
-pub use junit::junit;
+pub use junit_file::junit;
 pub use markdown::{SUMMARY_LIMIT, job_summary};
 
 /// The message for a command that is still running, or that ended early.
