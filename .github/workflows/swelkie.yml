@@ -123,7 +123,7 @@ jobs:
         uses: actions/checkout@v5
 
       - name: Download Swelkie
-        uses: actions/download-artifact@v6
+        uses: actions/download-artifact@v7
         with:
           name: ${{ inputs.artifact }}-binary
           path: ${{ runner.temp }}
@@ -190,13 +190,13 @@ jobs:
     timeout-minutes: ${{ inputs.timeout-minutes }}
     steps:
       - name: Download Swelkie
-        uses: actions/download-artifact@v6
+        uses: actions/download-artifact@v7
         with:
           name: ${{ inputs.artifact }}-binary
           path: ${{ runner.temp }}
 
       - name: Download the shards
-        uses: actions/download-artifact@v6
+        uses: actions/download-artifact@v7
         with:
           pattern: ${{ inputs.artifact }}-shard-*
           path: swelkie-shards
