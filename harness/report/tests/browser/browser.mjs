@@ -14,7 +14,6 @@ import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
 const FLAGS = [
-  "--no-sandbox",
   "--disable-gpu",
   "--disable-background-networking",
   "--disable-component-update",
@@ -25,11 +24,14 @@ const FLAGS = [
 const SHELL = "/usr/bin/chromium-headless-shell";
 const CHROMIUM = process.env.CHROMIUM ?? (existsSync(SHELL) ? SHELL : "/usr/bin/chromium");
 
+// Chromium refuses to start its sandbox as root.
+const CAN_SANDBOX = process.getuid() !== 0;
+
 let browser = null;
 
 /** Returns the shared browser, which is closed after the last test of the file. */
 export async function launch() {
-  browser ??= chromium.launch({ executablePath: CHROMIUM, args: FLAGS });
+  browser ??= chromium.launch({ executablePath: CHROMIUM, args: FLAGS, chromiumSandbox: CAN_SANDBOX });
   return browser;
 }
 
@@ -104,6 +106,18 @@ export async function showWholeRun(page) {
   await page.click("#whole-run");
   await settled(page);
 }
+
+/** Searches the timeline for `text`, and returns the summary of the results. */
+export async function search(page, text) {
+  await page.fill("input[type=search]", "");
+  await page.locator("#diagram .announcement:empty").waitFor({ state: "attached" });
+  await page.fill("input[type=search]", text);
+  await page.locator("#diagram .announcement", { hasText: "contain this text" }).waitFor();
+  return textOf(page, "#diagram .announcement");
+}
+
+/** Returns the drop-down list of the timeline's filter that has this label. */
+export const filterField = (page, label) => page.locator(".filter label", { hasText: new RegExp(`^${label}`) }).locator("select");
 
 /** Expands the charts that are collapsed because they are flat. */
 export const expandFlatCharts = (page) => page.locator("details.flat").evaluateAll((charts) => charts.forEach((chart) => (chart.open = true)));

@@ -6,7 +6,8 @@
 // Simulated runs are deterministic. Each test file has its own process, so `npm test` creates a
 // directory, $FIXTURES, in which the files share their runs. A test must not change a fixture run.
 
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -28,6 +29,14 @@ export const RUNS = {
   lost: { status: 1, args: [...flood, "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1"] },
   // Values are lost because nodes keep them only in memory and are killed.
   killed: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--run-to-end", "--latency", "50", "--time-limit", "10", "--nemesis", "kill", "--nemesis-interval", "2", "--seed", "1"] },
+  // A value spreads within a millisecond, and a kill loses it seconds later.
+  killedLater: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--time-limit", "20", "--rate", "20", "--nemesis", "kill", "--seed", "16"] },
+  // A poll skips a message that was sent seconds earlier.
+  kafka: { status: 1, args: ["-w", "kafka", "--builtin", "broken-kafka-reuses-offsets", "--sim", "--run-to-end", "--time-limit", "10", "--rate", "50", "--latency", "10", "--seed", "1"] },
+  // Hundreds of messages are in flight at every moment.
+  crowded: { status: 0, args: ["-w", "broadcast", "--builtin", "flood", "--sim", "--latency", "500", "--node-count", "25", "--rate", "100", "--time-limit", "2", "--seed", "1"] },
+  // A node that logs tabs and sends Cyrillic text.
+  cyrillic: { status: 0, args: ["-w", "echo", "--bin", join(NODES, "cyrillic.py"), "--sim", "--node-count", "1", "--time-limit", "1", "--seed", "1"] },
   // Each value is meant only for one team.
   confidential: { status: 0, args: ["-w", "broadcast", "--builtin", "leader", "--sim", "--node-count", "9", "--latency", "100", "--time-limit", "2", "--sensitivities", "team", "--seed", "1"] },
   // The nodes send ranges of values, which Swelkie cannot follow.
@@ -131,6 +140,17 @@ export function runSwelkie(args, status) {
   if (result.status === status) return result.stdout;
   throw new Error(`expected exit status ${status}, got ${result.status}: ${swelkie()} ${args.join(" ")}\n${result.stdout}\n${result.stderr}`);
 }
+
+/** Serves `store` until the test of `context` ends. Returns the URL that logs a browser in. */
+export async function serve(context, store) {
+  const server = spawn(swelkie(), ["serve", "--port", "0", "--store", store], { stdio: ["ignore", "pipe", "ignore"] });
+  context.after(() => server.kill());
+  const [text] = await once(server.stdout, "data");
+  return String(text).trim();
+}
+
+/** Returns the store that has only the fixture run `kind`. */
+export const storeOf = (kind) => join(runDirectory(kind), "../..");
 
 /** Loads the run that is embedded in an HTML report, as the report's script does. */
 export function load(path) {
