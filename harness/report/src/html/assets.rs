@@ -22,6 +22,7 @@ macro_rules! assets {
 /// it. `main.js` starts the report and must be last.
 const SCRIPTS: &[(&str, &str)] = assets![
     "events.js",
+    "address.js",
     "anomalies.js",
     "arrows.js",
     "assertions.js",
@@ -36,6 +37,7 @@ const SCRIPTS: &[(&str, &str)] = assets![
     "dom.js",
     "event-list.js",
     "event-text.js",
+    "evidence.js",
     "faults.js",
     "filter.js",
     "findings.js",

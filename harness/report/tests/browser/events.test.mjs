@@ -11,10 +11,10 @@ import { logMarks } from "../../src/html/assets/logs.js";
 import { makeFrame } from "../../src/html/assets/timeline.js";
 import { layOutTracks } from "../../src/html/assets/tracks.js";
 import { parseHash } from "../../src/html/assets/view.js";
-import { openTab, ready, saveScreenshot, settled, textOf, withPage } from "./browser.mjs";
+import { openTab, ready, saveScreenshot, search, settled, textOf, withPage } from "./browser.mjs";
 import { load, reportPath, runDirectory, runSwelkie } from "./runs.mjs";
 
-const NO_FILTER = { endpoint: -1, rows: null, events: null };
+const NO_FILTER = { endpoint: -1, type: -1, rows: null, events: null };
 
 /** Returns the node or client, and the label, of each line that `swelkie show --timeline` prints. */
 function printedEntries(kind, ...filters) {
@@ -38,15 +38,6 @@ function withDiagram(kind, action) {
   });
 }
 
-/** Searches for `text`, and returns the summary of the results. */
-async function search(page, text) {
-  await page.fill("input[type=search]", "");
-  await page.locator("#diagram .announcement:empty").waitFor({ state: "attached" });
-  await page.fill("input[type=search]", text);
-  await page.locator("#diagram .announcement", { hasText: "contain this text" }).waitFor();
-  return textOf(page, "#diagram .announcement");
-}
-
 for (const kind of ["logged", "killed"]) {
   test(`list has the entries of show --timeline (${kind})`, async () => {
     const run = await load(reportPath(kind));
@@ -55,6 +46,8 @@ for (const kind of ["logged", "killed"]) {
     assert.deepEqual(entries.filter((entry) => !entry.endsWith(" receive")), printed);
     assert.equal(entries.length - printed.length, run.messages.outcome.filter((outcome) => outcome === 0).length, "each delivery has an entry");
     assert.deepEqual(listedEntries(run, { ...NO_FILTER, endpoint: run.endpointIndex("n1") }), printedEntries(kind, "--node", "n1"));
+    const ofType = listedEntries(run, { ...NO_FILTER, type: run.kinds.indexOf("gossip") });
+    assert.deepEqual(ofType.filter((entry) => !entry.endsWith(" receive")), printedEntries(kind, "--type", "gossip"));
   });
 }
 

@@ -156,7 +156,7 @@ test("run without messages claims no paths", async () => {
   await withPage(reportPath("noMessages"), {}, async (page) => {
     await ready(page);
     await page.click(".cause.current .jump");
-    assert.match(await textOf(page, "#details"), /broadcast 4$/);
+    assert.match(await textOf(page, ".event-details"), /broadcast 4$/);
   });
 });
 

@@ -14,6 +14,7 @@ import { linksWithin } from "../../src/html/assets/links.js";
 import { CELLS, cellState } from "../../src/html/assets/matrix.js";
 import { messageDensity, adjacentMessage, rowsInWindow } from "../../src/html/assets/messages.js";
 import { operationLanes } from "../../src/html/assets/operations.js";
+import { lossEvents } from "../../src/html/assets/evidence.js";
 import { valuePath, mostRelevantRow, pathWindow } from "../../src/html/assets/path.js";
 import { layOutTracks } from "../../src/html/assets/tracks.js";
 import { load, reportPath, runWith } from "./runs.mjs";
@@ -50,7 +51,7 @@ test("both sides of a disagreement are marked on their tracks", async () => {
 test("each filter selects the matching messages", async () => {
   const run = await load(reportPath("lost"));
   const { src, dest } = run.messages;
-  const noFilter = { endpoint: -1, rows: null };
+  const noFilter = { endpoint: -1, type: -1, rows: null };
   const passing = (filter) => rowsWhere(run, (row) => filterMask(run, { ...noFilter, ...filter })[row]);
   assert.equal(filterMask(run, noFilter), null);
   assert.deepEqual(passing({ endpoint: 4 }), rowsWhere(run, (row) => src[row] === 4 || dest[row] === 4));
@@ -78,7 +79,8 @@ test("path names the kill that lost a value", async () => {
   const { missing, unreached, to } = valuePath(run, 0);
   assert.equal(unreached.length, 0);
   assert.deepEqual([...new Set(missing.map(({ down }) => down.faultName))], ["nemesis-kill-1"]);
-  assert.ok(pathWindow(run, valuePath(run, 0)).to > missing[0].down.from && missing[0].down.from > to);
+  const events = lossEvents(run, valuePath(run, 0)).sort((a, b) => a - b);
+  assert.ok(pathWindow(run, valuePath(run, 0), events).to > missing[0].down.to && missing[0].down.from > to);
   assert.equal(cellState(run, 0, 0), CELLS.missing);
 });
 

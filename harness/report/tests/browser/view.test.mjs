@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatBytes, formatCount, formatDuration, formatTime, escapeText } from "../../src/html/assets/text.js";
+import { formatBytes, formatCount, formatDuration, formatTime, formatTimes, escapeText, unescapeJson } from "../../src/html/assets/text.js";
 import { formatHash, makeView, parseHash } from "../../src/html/assets/view.js";
 
 /** Creates a view whose animation frames run only when the test calls `frame()`. */
@@ -105,6 +105,15 @@ test("unsafe text is escaped and truncated", () => {
   assert.equal(escapeText("naïve → 日本"), "naïve → 日本");
   assert.equal(escapeText("x".repeat(12345), 3), "xxx… (12,345 characters)");
   assert.equal(escapeText(null), "null");
+});
+
+test("escapes in JSON become text, unless that would change the JSON", () => {
+  assert.equal(unescapeJson(String.raw`"\u041f\ud83d\ude00 \\u041f \u0022\u000a"`), String.raw`"П😀 \\u041f \u0022\u000a"`);
+});
+
+test("times get as many decimals as tell them apart", () => {
+  assert.deepEqual(formatTimes([10e6, 10e6, 20e6]).map(parseFloat), [0.01, 0.01, 0.02]);
+  assert.deepEqual(formatTimes([10e6, 10.02e6]), ["0.01000\u00a0s", "0.01002\u00a0s"]);
 });
 
 test("numbers are formatted with units", () => {

@@ -7,7 +7,7 @@
 
 import { lowerBound, niceTicks, upperBound } from "./bins.js";
 import { INSTANT_NS } from "./events.js";
-import { formatDuration, formatTime, pluralize } from "./text.js";
+import { formatDuration, formatTimes, pluralize } from "./text.js";
 import { view } from "./view.js";
 
 /** The distance between the labels of an axis, in pixels. */
@@ -51,8 +51,9 @@ export class TimeAxis {
     return { first: lowerBound(time, from), end: to >= this.end ? count : upperBound(time, to) };
   }
 
+  /** Describes a window. The axis in event order also takes the ascending events that it shows. */
   describe({ from, to }) {
-    return `${formatTime(from)} to ${formatTime(to)} (${formatDuration(to - from)})`;
+    return `${formatTimes([from, to]).join(" to ")} (${formatDuration(to - from)})`;
   }
 
   /** Returns the grid lines of a window that is `width` pixels wide, as `{ position, label }`. */
@@ -104,11 +105,10 @@ export class OrderAxis {
     return { first: lowerBound(column, from), end: upperBound(column, to) };
   }
 
-  describe(window) {
-    const { time, excerpt } = this.run.events;
-    const { first, end } = this.eventsIn(window);
-    const times = excerpt.mask ? time.subarray(first, end).filter((_, i) => excerpt.mask[first + i]) : time.subarray(first, end);
-    return `${formatTime(times[0])} to ${formatTime(times.at(-1))} (${pluralize(times.length, "event")})`;
+  describe({ from, to }, events) {
+    const { time } = this.run.events;
+    const ends = events.length > 0 ? [time[events[0]], time[events.at(-1)]] : [this.timeAt(from), this.timeAt(to)];
+    return `${formatTimes(ends).join(" to ")} (${pluralize(events.length, "event")})`;
   }
 
   /** Puts grid lines where the time changes, each labeled with the time of the events after it. */
@@ -127,10 +127,12 @@ export class OrderAxis {
       const instantEnd = upperBound(time, instant);
       if (instantEnd - instantStart >= minDistance) column = instantStart;
 
-      ticks.push({ position: Math.max(column - 0.5, window.from), label: formatTime(time[column]), align: "left" });
+      ticks.push({ position: Math.max(column - 0.5, window.from), time: time[column] });
       column = instantEnd;
     }
-    return ticks;
+
+    const labels = formatTimes(ticks.map((tick) => tick.time));
+    return ticks.map(({ position }, i) => ({ position, label: labels[i], align: "left" })).filter((_, i) => labels[i] !== labels[i - 1]);
   }
 }
 

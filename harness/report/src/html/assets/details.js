@@ -4,9 +4,9 @@
 import { findCauses, findEffects } from "./causes.js";
 import { build, button } from "./dom.js";
 import { describeEvent, eventTitle } from "./event-text.js";
-import { followValue } from "./navigation.js";
+import { followValue, selectEvent } from "./navigation.js";
 import { messageLink } from "./path-panel.js";
-import { pluralize, formatBytes, formatTime, escapeText } from "./text.js";
+import { pluralize, formatBytes, formatTime, escapeText, unescapeJson } from "./text.js";
 import { view } from "./view.js";
 import { valuesInMessage, valueText, endpointName, describeOutcome, messageType, arrowLabel, dropReason } from "./labels.js";
 
@@ -15,6 +15,8 @@ const PREVIEW_CHARS = 3000;
 const MAX_BODY_CHARS = 2_000_000;
 /** Maximum number of values or messages in a list. */
 const MAX_LISTED = 12;
+/** The number of characters that are shown of an operation in a list. */
+const OPERATION_CHARS = 160;
 
 /** Builds the details panel for the message in `row`. */
 export function detailsPanel(run, row) {
@@ -50,6 +52,24 @@ export function eventPanel(run, event) {
   );
 }
 
+/**
+ * Builds the list of the operations that prove an anomaly, which may be far apart in the diagram.
+ * A click on one of them calls `beforeSelect`, and then selects it.
+ */
+export function operationList(run, anomaly, beforeSelect = () => {}) {
+  const { invoked, completed } = run.events.operations;
+  const events = anomaly.operations.map((operation) => [completed[operation], invoked[operation]].find(Number.isFinite)).filter(Number.isFinite);
+  const items = events.sort((a, b) => a - b).map((event) => {
+    const select = () => {
+      beforeSelect();
+      selectEvent(run, event);
+    };
+    const text = build("code", {}, escapeText(describeEvent(run, event).text, OPERATION_CHARS));
+    return build("li", {}, button(eventTitle(run, event), select, { class: "link" }), text);
+  });
+  return build("div", { class: "proof" }, build("h4", {}, "Operations that show the anomaly"), build("ul", {}, ...items));
+}
+
 function followButtons(run, row, values) {
   const follow = (value) => button(`follow ${valueText(run, value)}`, () => followValue(run, value));
   const more = values.length > MAX_LISTED ? ` of ${pluralize(valuesInMessage(run, row).length, "value")}` : "";
@@ -63,7 +83,7 @@ function bodyView(run, row) {
   const show = (json, limit) => {
     // Escape line by line. All line breaks are from `prettyJson`, because JSON strings encode
     // theirs.
-    const lines = prettyJson(json.slice(0, limit)).split("\n");
+    const lines = prettyJson(unescapeJson(json.slice(0, limit))).split("\n");
     text.textContent = lines.map((line) => escapeText(line, MAX_BODY_CHARS)).join("\n");
     if (json.length <= limit) return box.replaceChildren(text);
     const showAll = button("show all", () => show(json, MAX_BODY_CHARS));

@@ -12,27 +12,32 @@ import { diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound, upperBound } from "./bins.js";
 import { canvasFont, color, drawText, legend, strokeCross, strokeLine } from "./canvas.js";
 import { findCauses, findEffects } from "./causes.js";
-import { detailsPanel, eventPanel } from "./details.js";
+import { detailsPanel, eventPanel, operationList } from "./details.js";
 import { build, button, dropdown } from "./dom.js";
 import { EventList, listedEvents } from "./event-list.js";
-import { isDrop } from "./events.js";
+import { isDrop, isMessageEvent } from "./events.js";
 import { statesAt } from "./faults.js";
-import { filterBar, filterEvents, filterMask } from "./filter.js";
+import { FilterBar, filterEvents, filterMask } from "./filter.js";
 import { endpointName, messageLines, valueText } from "./labels.js";
 import { drawLogLabels, drawLogMarks, logLegend, logMarkAt, logMarkLines, logMarks } from "./logs.js";
-import { messageDensity, adjacentMessage, rowsInWindow } from "./messages.js";
+import { messageDensity, adjacentMessage, messagesInWindow, rowsInWindow } from "./messages.js";
 import { selectEvent, selectMessage, selectOperation, showAllEvents, showEvent, showExcerpt } from "./navigation.js";
 import { drawOperation, operationLines, operationLegend, operationSpan } from "./operations.js";
 import { overview } from "./overview.js";
 import { pathMask, valuePath } from "./path.js";
 import { drawPath, pathPanel } from "./path-panel.js";
-import { escapeText, pluralize, formatTime } from "./text.js";
+import { escapeText, pluralize, formatCount, formatTime } from "./text.js";
 import { drawCursor, makeFrame, timeline } from "./timeline.js";
 import { drawStateLabels, drawTrackNames, drawTracks, layOutTracks, stateLegend } from "./tracks.js";
 import { view } from "./view.js";
 
 /** Messages are drawn as a density plot if each would get fewer pixels of the width than this. */
 const MIN_ARROW_PIXELS = 2.5;
+/**
+ * Above this count, the messages that are in flight throughout the window are not drawn. Zooming in
+ * does not reduce their number, so they would hide the others at every scale.
+ */
+const MAX_PASSING_ARROWS = 40;
 /** Above this count, operations are not drawn. */
 const MAX_OPERATIONS = 2000;
 /** Above these counts, arrows and log lines have no labels. */
@@ -54,8 +59,10 @@ class Diagram {
   /** The filter's masks of messages and of events. A mask is null if everything passes. */
   mask = null;
   eventMask = null;
+  /** The mask of events that are listed, which a followed value restricts further. */
+  listMask = null;
   /** The selection that the masks reflect. */
-  shown = { excerpt: -1, value: -1, anomaly: -1 };
+  shown = { excerpt: -1, isolated: -1, value: -1 };
   /** The path of the followed value, or null. */
   path = null;
   /** The index of the track with keyboard focus, or -1. */
@@ -70,7 +77,7 @@ class Diagram {
     this.status = build("p", { class: "note period" });
     this.announcement = build("p", { class: "note announcement", "aria-live": "polite" });
     this.panel = document.getElementById("details");
-    this.bar = filterBar(run, () => this.onFilter(), (text) => this.announce(text));
+    this.bar = new FilterBar(run, (isNewSearch) => this.onFilter(isNewSearch), (text) => this.announce(text));
     this.axisField = dropdown("axis", [["time", "time"], ["order", "event order"]], (name) => view.switchAxis(name));
     this.allEvents = button("Show unrelated events", () => showAllEvents(run), { hidden: true });
     this.minimap = overview(run);
@@ -78,7 +85,7 @@ class Diagram {
     this.drawing = build("div", { class: "drawing" });
 
     container.append(
-      build("div", { class: "toolbar" }, this.bar.bar, hasEventOrder(run) ? this.axisField : null),
+      build("div", { class: "toolbar" }, this.bar.element, hasEventOrder(run) ? this.axisField : null),
       this.minimap.canvas,
       this.drawing,
       legend(legendEntries(run)),
@@ -93,7 +100,8 @@ class Diagram {
     }
     for (const event of ["window", "diagram"]) view.on(event, () => this.onWindow());
     view.on("select", () => this.onSelect());
-    this.applyFilter();
+    view.on("settings", () => this.bar.update());
+    this.bar.update();
     this.onWindow();
     this.onSelect();
   }
@@ -122,7 +130,7 @@ class Diagram {
         ArrowRight: () => this.step(1),
         Enter: () => this.panel.querySelector("h3")?.focus(),
         Escape: () => this.deselect(this.plot.stage),
-        "/": () => this.bar.focus(),
+        "/": () => this.bar.search.focus(),
       },
     };
   }
@@ -138,15 +146,16 @@ class Diagram {
     this.plot.redraw();
   }
 
-  /** Handles a change that the user made to the filter. */
-  onFilter() {
+  /** Handles a change of the filter. `isNewSearch` is true if the user has just searched for a text. */
+  onFilter(isNewSearch) {
     const { run, list } = this;
-    const { rows } = this.bar.filter;
-    // A search covers the whole run.
-    if (rows) showAllEvents(run);
-    this.onSelect();
     this.applyFilter();
-    if (!rows) return;
+    if (!this.bar.filter.rows) return;
+
+    const messages = this.mask.reduce((sum, passes) => sum + passes, 0);
+    const others = list.events.filter((event) => !isMessageEvent(run.events.kind[event])).length;
+    this.announce(`${pluralize(messages, "message")} and ${pluralize(others, "other event")} contain this text`);
+    if (!isNewSearch) return;
 
     // If a search has no result in the window, move to the next one, or else to the last.
     const { first, end } = this.axis.eventsIn(this.axis.viewport.window);
@@ -163,24 +172,20 @@ class Diagram {
     this.eventMask = filterEvents(run, filter, this.mask);
     // Filter the list down to the events of a followed value. The diagram only fades the other
     // events.
-    if (path) this.eventMask = pathMask(run, path).map((isOnPath, event) => isOnPath && (this.eventMask?.[event] ?? !isDrop(run, event)));
+    this.listMask = path ? pathMask(run, path).map((isOnPath, event) => isOnPath && (this.eventMask?.[event] ?? !isDrop(run, event))) : this.eventMask;
 
-    this.list.setEvents(listedEvents(run, this.eventMask), this.axis.eventsIn(this.axis.viewport.window));
+    this.list.setEvents(listedEvents(run, this.listMask), this.axis.eventsIn(this.axis.viewport.window));
     this.plot.redraw();
   }
 
   onSelect() {
     const { run, panel, shown } = this;
-    const { row, value, event, excerpt, anomaly } = view.selection;
-    if (excerpt !== shown.excerpt || value !== shown.value || anomaly !== shown.anomaly) {
-      const isFocused = excerpt >= 0 || value >= 0;
-      // Reset the search and the filter, which could hide the excerpt or value that the user
-      // selected.
-      if (isFocused) this.bar.reset();
-      showExcerpt(run, excerpt);
-      this.shown = { excerpt, value, anomaly };
+    const { row, value, event, excerpt, isolated, operation } = view.selection;
+    if (excerpt !== shown.excerpt || isolated !== shown.isolated || value !== shown.value) {
+      showExcerpt(run, excerpt, isolated);
+      this.shown = { excerpt, isolated, value };
       this.path = value >= 0 ? valuePath(run, value) : null;
-      this.allEvents.hidden = !isFocused;
+      this.allEvents.hidden = excerpt < 0 && value < 0;
       this.applyFilter();
     }
 
@@ -189,6 +194,9 @@ class Diagram {
     else if (event >= 0) panel.replaceChildren(eventPanel(run, event));
     else if (this.path) panel.replaceChildren(pathPanel(run, this.path));
     else panel.replaceChildren(build("p", { class: "note" }, "Select a message or an event to see its details."));
+    const anomaly = run.report.anomalies[view.selection.anomaly];
+    const isAboutAnomaly = excerpt >= 0 || anomaly?.operations?.includes(operation);
+    if (isAboutAnomaly && anomaly?.operations?.length > 1) panel.append(operationList(run, anomaly));
     if (hadFocus) (panel.querySelector("h3") ?? this.plot.stage).focus({ preventScroll: true });
 
     const { selected } = this.list;
@@ -200,24 +208,29 @@ class Diagram {
   readScene(frame) {
     const { axis, layout, mask } = this;
     // Always draw an excerpt as arrows. It is short, and exists to show the individual messages.
-    const isExcerpt = this.shown.excerpt >= 0;
+    const isExcerpt = this.shown.excerpt >= 0 || this.shown.isolated >= 0;
     const maxArrows = isExcerpt ? Infinity : (frame.right - frame.left) / MIN_ARROW_PIXELS;
-    const { rows, count } = rowsInWindow(axis.messages, frame, mask, maxArrows);
+    const { local, passing, simultaneous } = messagesInWindow(axis.messages, frame, mask, maxArrows);
     const scene = {
-      messageCount: count,
+      messageCount: local.count + passing.count,
+      undrawnCount: 0,
+      canZoomToArrows: simultaneous <= maxArrows,
       arrows: [],
       density: null,
-      operations: operationBoxes(frame, layout),
+      operations: operationBoxes(frame, layout, this.eventMask),
       assertions: assertionMarks(frame, layout),
-      logs: logMarks(frame, layout, this.eventMask),
+      logs: logMarks(frame, layout, this.listMask),
     };
 
-    if (count > maxArrows) {
+    if (local.count > maxArrows) {
       const bins = Math.floor((frame.right - frame.left) / DENSITY_BIN_PIXELS);
       scene.density = messageDensity(axis.messages, frame, mask, layout.trackIndex, layout.tracks.length, bins);
-    } else {
-      scene.arrows = rows.map((row) => messageArrow(frame, layout, row)).filter(Boolean);
+      return scene;
     }
+
+    if (!isExcerpt && passing.count > MAX_PASSING_ARROWS) scene.undrawnCount = passing.count;
+    const rows = scene.undrawnCount > 0 ? local.rows : [...passing.rows, ...local.rows];
+    scene.arrows = rows.map((row) => messageArrow(frame, layout, row)).filter(Boolean);
     return scene;
   }
 
@@ -236,7 +249,10 @@ class Diagram {
     else if (!path) drawDensity(context, frame, layout, scene.density);
     drawLogMarks(context, scene.logs);
 
-    if (anomaly && !path) drawAnomalyLine(context, frame, anomaly);
+    if (anomaly && !path) {
+      drawAnomalyLine(context, frame, anomaly);
+      labelOperations(context, frame, scene.operations.filter(({ index }) => anomaly.operations?.includes(index)));
+    }
     if (path) drawPath(context, frame, layout, path, row);
     else drawRelated(context, frame, layout, row);
 
@@ -251,12 +267,16 @@ class Diagram {
   }
 
   describeWindow(frame) {
-    if (this.path) return `${this.axis.describe(frame)}: following value ${valueText(this.run, this.path.value)}`;
+    const { scene, list } = this;
+    const { first, end } = this.axis.eventsIn(frame);
+    const period = this.axis.describe(frame, list.events.subarray(lowerBound(list.events, first), lowerBound(list.events, end)));
+    if (this.path) return `${period}: following value ${valueText(this.run, this.path.value)}`;
 
-    let text = `${this.axis.describe(frame)}: ${pluralize(this.scene.messageCount, "message")}`;
+    let text = `${period}: ${pluralize(scene.messageCount, "message")}`;
     if (this.run.messages.count === 0) text = `No messages were recorded in this run. ${text}`;
     if (this.mask) text += ", filtered";
-    if (this.scene.density) text += "; zoom in to see individual messages";
+    if (scene.undrawnCount > 0) text += `; the ${formatCount(scene.undrawnCount)} that are in flight throughout are not drawn`;
+    if (scene.density) text += `; ${scene.canZoomToArrows ? "zoom in" : "switch the axis to event order and zoom in"} to see individual messages`;
     return text;
   }
 
@@ -341,6 +361,25 @@ function drawAnomalyLine(context, frame, anomaly) {
   if (x >= frame.left && x <= frame.right) drawText(context, escapeText(anomaly.kind, 40), x + (isInLeftHalf ? 5 : -5), frame.top + 9, style);
 }
 
+/** Outlines operations, and writes their numbers above them where there is room. */
+function labelOperations(context, frame, operations) {
+  const font = canvasFont(11, "bold");
+  let nextFree = frame.left;
+  for (const { index, box } of operations) {
+    context.strokeStyle = color("--bad");
+    context.lineWidth = 1.5;
+    context.strokeRect(box.x - 2, box.y - 2, box.width + 4, box.height + 4);
+
+    const text = `operation ${index}`;
+    context.font = font;
+    const { width } = context.measureText(text);
+    const x = Math.min(Math.max(box.x, frame.left), frame.right - width - 2);
+    if (x < nextFree) continue;
+    nextFree = x + width + 6;
+    drawText(context, text, x, box.y - 10, { color: "--bad", font, halo: true });
+  }
+}
+
 /** Draws the selected message with its possible causes (dotted) and effects (dashed). */
 function drawRelated(context, frame, layout, row) {
   if (row < 0) return;
@@ -353,10 +392,13 @@ function drawRelated(context, frame, layout, row) {
   draw(row, { width: 3 });
 }
 
-/** Returns the operations in the window as `{ index, box }`, or none if there are too many. */
-function operationBoxes(frame, layout) {
-  const { excerpt, operations } = frame.run.events;
-  const mask = excerpt.mask && operations.invoked.map((event, i) => excerpt.mask[event] || excerpt.mask[operations.completed[i]]);
+/**
+ * Returns the operations in the window as `{ index, box }`, or none if there are too many. If
+ * `eventMask` is not null, skips the operations for whose events it is 0.
+ */
+function operationBoxes(frame, layout, eventMask) {
+  const { operations } = frame.run.events;
+  const mask = eventMask && operations.invoked.map((event, i) => eventMask[event] || eventMask[operations.completed[i]]);
   const { rows, count } = rowsInWindow(frame.axis.operations, frame, mask, MAX_OPERATIONS);
   if (count > MAX_OPERATIONS) return [];
   return rows.map((index) => ({ index, box: operationBox(frame, layout, index) })).filter(({ box }) => box);

@@ -3,7 +3,7 @@
 import { EVENT, isFaultEvent, isOperationEvent } from "./events.js";
 import { describeDrop, endpointName, messageType } from "./labels.js";
 import { OUTCOMES } from "./operations.js";
-import { escapeText, formatExactTime } from "./text.js";
+import { escapeText, formatExactTime, unescapeJson } from "./text.js";
 
 /** The label of each kind of note. */
 const NOTE_LABELS = {
@@ -62,8 +62,8 @@ function describeOperationEvent(run, kind, operation) {
   const label = kind === EVENT.invocation ? "invoke" : OUTCOMES[outcome[operation]];
   const value = label === "ok" ? output(operation) : input(operation);
 
-  const words = [`on ${endpointName(run, node[operation])}:`, f[fIndex[operation]]];
-  if (label === "ok" || value !== "null") words.push(value);
+  const words = [`operation ${operation} on ${endpointName(run, node[operation])}:`, f[fIndex[operation]]];
+  if (label === "ok" || value !== "null") words.push(unescapeJson(value));
   if (kind === EVENT.completion && error(operation)) words.push(`(${error(operation)})`);
   return {
     source: endpointName(run, client[operation]),
@@ -100,8 +100,8 @@ export function payloadText(body) {
 
   const fields = [""];
   let depth = 0;
-  // The tokens are strings, and single characters other than whitespace.
-  for (const [token] of body.matchAll(/"(?:[^"\\]|\\[^])*"?|\S/g)) {
+  // The tokens are strings, lists of plain numbers, other values, and punctuation.
+  for (const [token] of unescapeJson(body).matchAll(/"(?:[^"\\]|\\[^])*"?|\[[\d,]*\]|\w+|\S/g)) {
     if (token === "}" || token === "]") depth -= 1;
     if (token === "," && depth === 1) fields.push("");
     else if (depth > 0) fields[fields.length - 1] += token;

@@ -52,8 +52,8 @@ export function readEvents(file, messages, operations) {
     operations: { invoked: unknownEvents(operations.count), completed: unknownEvents(operations.count) },
     notes,
     excerpts: { anomaly: file.numbers("excerpt.anomaly", Uint32Array), event: file.numbers("excerpt.event", Uint32Array) },
-    /** The anomaly whose excerpt the diagram shows or -1, and its mask. See `showExcerpt`. */
-    excerpt: { anomaly: -1, mask: null },
+    /** The anomaly or the value that the diagram is limited to, or -1, and its mask. See `showExcerpt`. */
+    excerpt: { anomaly: -1, isolated: -1, mask: null },
   };
 
   // For each kind of event: the array with the times of its subjects, and the array that maps each

@@ -2,26 +2,29 @@
 
 import { build, dropdown } from "./dom.js";
 import { EVENT, isDrop, isFaultEvent, isMessageEvent, isOperationEvent } from "./events.js";
-import { followValue } from "./navigation.js";
+import { valueText } from "./labels.js";
+import { followValue, showAllEvents } from "./navigation.js";
 import { hasPaths } from "./path.js";
 import { searchRun } from "./search.js";
-import { pluralize, formatPercent, escapeText } from "./text.js";
+import { formatPercent, escapeText } from "./text.js";
+import { view } from "./view.js";
 
 /** The time without typing after which a search starts, in milliseconds. */
 const SEARCH_DELAY_MS = 250;
 
 /**
  * Returns a mask with a 1 for each row that passes the filter, or null if the filter is empty.
- * `endpoint` is an index, or -1 for all. `rows` are the search results, or null for all.
+ * `endpoint` and `type` are indices, or -1 for all. `rows` are the search results, or null for all.
  */
-export function filterMask(run, { endpoint, rows }) {
+export function filterMask(run, { endpoint, type, rows }) {
   const { excerpt, messages } = run.events;
-  if (!excerpt.mask && endpoint < 0 && !rows) return null;
-  const { count, src, dest } = run.messages;
+  if (!excerpt.mask && endpoint < 0 && type < 0 && !rows) return null;
+  const { count, src, dest, kind } = run.messages;
   const found = rows && new Set(rows);
   return Uint8Array.from({ length: count }, (_, row) => {
     if (excerpt.mask && !excerpt.mask[messages.sent[row]]) return 0;
     if (endpoint >= 0 && src[row] !== endpoint && dest[row] !== endpoint) return 0;
+    if (type >= 0 && kind[row] !== type) return 0;
     return found === null || found.has(row) ? 1 : 0;
   });
 }
@@ -38,6 +41,8 @@ export function filterEvents(run, filter, messageMask) {
   return kind.map((eventKind, event) => {
     if (isMessageEvent(eventKind)) return messageMask[subject[event]] && isListedEnd(run, filter, event);
     if (run.events.excerpt.mask?.[event] === 0) return 0;
+    // Keep the notes about omitted records, because they explain why messages are missing.
+    if (filter.type >= 0 && eventKind !== EVENT.omission) return 0;
     if (found && !found.has(event)) return 0;
     return passesFilter(run, filter, eventKind, subject[event]) ? 1 : 0;
   });
@@ -66,37 +71,93 @@ function passesFilter(run, { endpoint }, eventKind, subject) {
   return run.events.notes.endpoint[subject] === endpoint;
 }
 
-/**
- * Builds the filter bar and returns `{ bar, filter, focus(), reset() }`. Calls `onChange()` after each
- * change, and `announce(text)` with status messages.
- */
-export function filterBar(run, onChange, announce) {
-  const empty = { endpoint: -1, rows: null, events: null };
-  const filter = { ...empty };
-  const set = (change) => {
-    Object.assign(filter, change);
-    onChange();
-  };
+/** The controls of the filter, which edit and follow `view.settings`, and the results of the search. */
+export class FilterBar {
+  /** The messages and other events that contain the search text. Both are null without a search. */
+  #results = { rows: null, events: null };
+  /** The text of the last search that was started. */
+  #searched = "";
+  /** The text that the user has typed, as opposed to one that came with a link or the back button. */
+  #typed = null;
+  #controller = new AbortController();
 
-  const nodes = [[-1, "all"], ...run.endpoints.map(({ name }, i) => [i, escapeText(name || "(none)", 40)])];
-  const search = new SearchField(run, set, announce);
-  const bar = build(
-    "form",
-    { class: "filter controls", role: "search", "aria-label": "Event filter", submit: (event) => event.preventDefault() },
-    search.input,
-    dropdown("node", nodes, (endpoint) => set({ endpoint: Number(endpoint) })),
-    hasPaths(run) ? valueField(run, announce) : null,
-  );
-  const reset = () => {
-    search.cancel();
-    bar.reset();
-    announce("");
-    Object.assign(filter, empty);
-  };
-  return { bar, filter, focus: () => search.input.focus(), reset };
+  /**
+   * Calls `onChange(isNewSearch)` after each change of `filter`, with true if the results of a text
+   * that the user has typed have arrived. Calls `announce(text)` with status messages.
+   */
+  constructor(run, onChange, announce) {
+    this.run = run;
+    this.onChange = onChange;
+    this.announce = announce;
+
+    const label = "Search events";
+    this.search = build("input", { type: "search", placeholder: label, "aria-label": label, "aria-keyshortcuts": "/", input: () => this.#onInput() });
+    const choices = (names) => [[-1, "all"], ...names.map((name, i) => [i, escapeText(name || "(none)", 40)])];
+    this.nodeField = dropdown("node", choices(run.endpoints.map(({ name }) => name)), (index) => view.set({ endpoint: Number(index) }));
+    this.typeField = dropdown("type", choices(run.kinds), (index) => view.set({ type: Number(index) }));
+    this.element = build(
+      "form",
+      { class: "filter controls", role: "search", "aria-label": "Event filter", submit: (event) => event.preventDefault() },
+      this.search,
+      this.nodeField,
+      this.typeField,
+      hasPaths(run) ? valueField(run, announce) : null,
+    );
+  }
+
+  /** The argument of `filterMask` and `filterEvents`. */
+  get filter() {
+    const { endpoint, type } = view.settings;
+    return { endpoint, type, ...this.#results };
+  }
+
+  /** Shows the settings in the controls, and starts a search if its text has changed. */
+  update() {
+    const { search, endpoint, type } = view.settings;
+    if (this.search.value !== search) this.search.value = search;
+    this.nodeField.querySelector("select").value = endpoint;
+    this.typeField.querySelector("select").value = type;
+    if (search === this.#searched) {
+      this.onChange(false);
+      return;
+    }
+
+    this.#searched = search;
+    this.#controller.abort();
+    this.#controller = new AbortController();
+    const { signal } = this.#controller;
+    if (search !== "") {
+      setTimeout(() => signal.aborted || this.#find(search, signal), SEARCH_DELAY_MS);
+      return;
+    }
+
+    this.#results = { rows: null, events: null };
+    this.announce("");
+    this.onChange(false);
+  }
+
+  #onInput() {
+    this.#typed = this.search.value;
+    // A search covers the whole run.
+    if (this.#typed !== "") showAllEvents(this.run);
+    view.set({ search: this.#typed });
+  }
+
+  async #find(text, signal) {
+    const onProgress = (fraction) => signal.aborted || this.announce(`searching, ${formatPercent(fraction)}`);
+    try {
+      const results = await searchRun(this.run, text, onProgress, signal);
+      if (signal.aborted) return;
+      this.#results = results;
+      this.onChange(text === this.#typed);
+      this.#typed = null;
+    } catch (error) {
+      if (!signal.aborted) this.announce(`search failed: ${escapeText(String(error))}`);
+    }
+  }
 }
 
-/** Builds the input field in which the user enters a value to follow. */
+/** Builds the input field that shows the followed value, and in which the user enters another. */
 function valueField(run, announce) {
   const input = build("input", { size: 3 });
   input.addEventListener("change", () => {
@@ -105,50 +166,9 @@ function valueField(run, announce) {
     if (value >= 0) followValue(run, value);
     else if (text !== "") announce(`value ${escapeText(text, 60)} does not occur in this run`);
   });
+
+  const update = () => (input.value = view.selection.value >= 0 ? valueText(run, view.selection.value) : "");
+  view.on("select", update);
+  update();
   return build("label", { class: "field" }, "follow value", input);
-}
-
-/** The input field that searches while the user types. A new search aborts the last one. */
-class SearchField {
-  #controller = new AbortController();
-  #timer = 0;
-
-  /** Calls `onResults({ rows, events })` after each search. Both are null if the field is empty. */
-  constructor(run, onResults, announce) {
-    this.run = run;
-    this.onResults = onResults;
-    this.announce = announce;
-
-    const label = "Search events";
-    this.input = build("input", { type: "search", placeholder: label, "aria-label": label, "aria-keyshortcuts": "/" });
-    this.input.addEventListener("input", () => {
-      this.cancel();
-      this.#timer = setTimeout(() => this.#search(this.input.value), SEARCH_DELAY_MS);
-    });
-  }
-
-  cancel() {
-    clearTimeout(this.#timer);
-    this.#controller.abort();
-    this.#controller = new AbortController();
-  }
-
-  async #search(text) {
-    if (text === "") {
-      this.announce("");
-      this.onResults({ rows: null, events: null });
-      return;
-    }
-
-    const { signal } = this.#controller;
-    const onProgress = (fraction) => signal.aborted || this.announce(`searching, ${formatPercent(fraction)}`);
-    try {
-      const { rows, events } = await searchRun(this.run, text, onProgress, signal);
-      if (signal.aborted) return;
-      this.announce(`${pluralize(rows.length, "message")} and ${pluralize(events.length, "other event")} contain this text`);
-      this.onResults({ rows, events });
-    } catch (error) {
-      if (!signal.aborted) this.announce(`search failed: ${escapeText(String(error))}`);
-    }
-  }
 }

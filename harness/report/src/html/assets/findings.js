@@ -1,6 +1,7 @@
 // Connects the causes and violations that `findings.rs` renders to the tabs that show them.
 
 import { exampleValue } from "./anomalies.js";
+import { operationList } from "./details.js";
 import { CELLS, cellState } from "./matrix.js";
 import { showAnomaly, showCause, showIncident } from "./navigation.js";
 import { hasPaths } from "./path.js";
@@ -61,7 +62,19 @@ export function mountFindings(run) {
       view.setTab("timeline");
     });
   }
+  // A figure already shows the operations of its anomaly.
+  for (const [index, anomaly] of run.report.anomalies.entries()) {
+    const element = anomalyElement(index);
+    if (element && !element.querySelector("figure") && anomaly.operations?.length > 1) {
+      element.append(operationList(run, anomaly, () => openInTimeline(run, index)));
+    }
+  }
   view.on("select", () => markSelectedAnomaly(run));
+}
+
+function openInTimeline(run, index) {
+  showAnomaly(run, index);
+  view.setTab("timeline");
 }
 
 /** Expands the cause of the selected anomaly, and shows the anomaly in its tab. */

@@ -1,6 +1,6 @@
 // Text descriptions of messages, for labels, tooltips and screen readers.
 
-import { formatBytes, formatDuration, formatTime, escapeText } from "./text.js";
+import { formatBytes, formatDuration, formatTime, escapeText, unescapeJson } from "./text.js";
 
 /** Returns the escaped name of an endpoint. */
 export const endpointName = (run, endpoint) => escapeText(run.endpoints[endpoint]?.name ?? "?", 40);
@@ -12,7 +12,7 @@ export const messageType = (run, row) => escapeText(run.kinds[run.messages.kind[
 export const dropReason = (run, row) => run.reasons[run.messages.reason[row]] ?? "";
 
 /** Returns the escaped label of a value. */
-export const valueText = (run, value) => escapeText(run.propagation.values.label(value), 40);
+export const valueText = (run, value) => escapeText(unescapeJson(run.propagation.values.label(value)), 40);
 
 /** Describes the request that added a value, and its outcome. */
 export function describeRequest(run, value) {

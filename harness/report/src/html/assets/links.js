@@ -9,12 +9,12 @@ import { view } from "./view.js";
 import { endpointName } from "./labels.js";
 
 /** The selectable link metrics, as `[label, compute(link), format(value)]`. */
-const LINK_METRICS = {
-  messages: ["messages", (link) => link.messages, formatCount],
-  dropped: ["drop rate", (link) => link.dropped / link.messages, formatPercent],
-  bytes: ["bytes", (link) => link.bytes, formatBytes],
-  median: ["median latency", (link) => quantile(Float64Array.from(link.latencies).sort(), 0.5), formatDuration],
-};
+const LINK_METRICS = [
+  ["messages", (link) => link.messages, formatCount],
+  ["drop rate", (link) => link.dropped / link.messages, formatPercent],
+  ["bytes", (link) => link.bytes, formatBytes],
+  ["median latency", (link) => quantile(Float64Array.from(link.latencies).sort(), 0.5), formatDuration],
+];
 
 /** The roles whose messages count as being between nodes. */
 const SERVER_ROLES = ["node", "service"];
@@ -42,27 +42,21 @@ export function linksWithin({ messages, endpoints }, { from, to }) {
 /** Appends the heat map of links to `container`. */
 export function mountLinks(run, container) {
   const all = run.endpoints.map((_, endpoint) => endpoint);
-  let metric = LINK_METRICS.messages;
-  let withClients = false;
-  const change = (update) => (value) => {
-    update(value);
-    grid.redraw();
-  };
-  const clients = build("input", { type: "checkbox", change: change(() => (withClients = clients.checked)) });
-  const metricChoices = Object.entries(LINK_METRICS).map(([name, [label]]) => [name, label]);
-  const controls = build(
-    "div",
-    { class: "controls" },
-    dropdown("show", metricChoices, change((name) => (metric = LINK_METRICS[name]))),
-    build("label", { class: "field" }, clients, "include clients"),
-  );
+  const clients = build("input", { type: "checkbox", change: () => view.set({ linkClients: Number(clients.checked) }) });
+  const metricField = dropdown("show", LINK_METRICS.map(([label], index) => [index, label]), (index) => view.set({ linkMetric: Number(index) }));
+  const controls = build("div", { class: "controls" }, metricField, build("label", { class: "field" }, clients, "include clients"));
   const { figure, note } = buildFigure("Messages by link", "rows are senders, columns are receivers", controls);
   container.append(figure);
   const grid = cellGrid(figure, "Messages by link: senders are rows, receivers are columns", () => {
+    const metric = view.settings.linkMetric < LINK_METRICS.length ? view.settings.linkMetric : 0;
+    const withClients = view.settings.linkClients > 0;
+    metricField.querySelector("select").value = metric;
+    clients.checked = withClients;
+
     const links = linksWithin(run, view.charts.window);
     const endpoints = all.filter((endpoint) => withClients || SERVER_ROLES.includes(run.endpoints[endpoint].role));
     const linkAt = (row, column) => links.get(endpoints[row] * all.length + endpoints[column]);
-    const [, read, format] = metric;
+    const [, read, format] = LINK_METRICS[metric];
     const metricValue = (link) => (link ? read(link) : NaN);
     const max = Math.max(...endpoints.flatMap((_sender, row) => endpoints.map((_, column) => metricValue(linkAt(row, column)) || 0)));
     const names = endpoints.map((endpoint) => endpointName(run, endpoint));
@@ -82,11 +76,11 @@ export function mountLinks(run, container) {
       },
       lines(row, column) {
         const link = linkAt(row, column);
-        const details = link ? metricChoices.map(([name, label]) => `${label}: ${LINK_METRICS[name][2](LINK_METRICS[name][1](link))}`) : ["no messages"];
+        const details = link ? LINK_METRICS.map(([label, compute, formatValue]) => `${label}: ${formatValue(compute(link))}`) : ["no messages"];
         return [`${names[row]} → ${names[column]}`, ...details];
       },
       pick: (row) => view.select({ node: endpoints[row] }),
     };
   });
-  view.on("charts", grid.redraw);
+  for (const event of ["charts", "settings"]) view.on(event, grid.redraw);
 }

@@ -56,6 +56,31 @@ export function rowsInWindow(messages, window, mask, limit) {
 }
 
 /**
+ * Divides the messages in a window into two groups, each as `{ rows, count }` with at most `limit`
+ * rows. The `local` ones start or end in the window, and the `passing` ones are in flight throughout.
+ * `simultaneous` is the largest number of local messages that were sent at one position.
+ */
+export function messagesInWindow(messages, window, mask, limit) {
+  const { sent, endTime } = messages;
+  const local = { rows: [], count: 0 };
+  const passing = { rows: [], count: 0 };
+  const burst = { position: NaN, count: 0 };
+  let simultaneous = 0;
+
+  forEachInWindow(messages, window, mask, (row) => {
+    const group = sent[row] >= window.from || endTime[row] <= window.to ? local : passing;
+    if (group.count < limit) group.rows.push(row);
+    group.count += 1;
+    if (group !== local) return;
+
+    burst.count = sent[row] === burst.position ? burst.count + 1 : 1;
+    burst.position = sent[row];
+    simultaneous = Math.max(simultaneous, burst.count);
+  });
+  return { local, passing, simultaneous };
+}
+
+/**
  * Divides a window into `bins` bins and counts the messages that each track sent, received and had
  * dropped in each. Counts are indexed by `track * bins + bin`. `trackIndex[endpoint]` is the track
  * of an endpoint, or -1.

@@ -38,7 +38,7 @@ export async function loadRun(read = embeddedReader()) {
     messages,
     body: bodies.body,
     hasBody: bodies.hasBody,
-    searchBodies: bodies.search,
+    forEachBody: bodies.forEach,
     operations,
     events,
     propagation: header.propagation && readPropagation(file, header),
@@ -124,47 +124,25 @@ function readBodies(file, header, messages, read) {
       return new TextDecoder().decode(bytes.subarray(start, start + Math.min(messages.bodySize[row], maxBytes)));
     },
     /**
-     * Returns the rows whose bodies contain `text`, ignoring case if `text` is ASCII. Calls
-     * `onProgress` with a fraction from 0 to 1.
+     * Calls `callback(row, json)` for each included body, and `onProgress` with a fraction from 0 to
+     * 1. Throws if `signal` aborts.
      */
-    async search(text, onProgress = () => {}, signal = null) {
-      const rows = [];
-      const needle = makeNeedle(text);
-      for (let number = 0; number < blocks.length && text !== ""; number += 1) {
-        if (signal?.aborted) throw signal.reason;
+    async forEach(callback, onProgress, signal) {
+      const decoder = new TextDecoder();
+      for (let number = 0; number < blocks.length; number += 1) {
+        signal?.throwIfAborted();
         const bytes = await inflate(decodeBase64(read(`bodies-${number}`) ?? ""));
-        searchBlock(needle, bytes, rows, blocks[number].row, lastRow(number), included, messages.bodySize);
+        let start = 0;
+        for (let row = blocks[number].row; row < lastRow(number); row += 1) {
+          if (included[row] !== 1) continue;
+          const end = start + messages.bodySize[row];
+          callback(row, decoder.decode(bytes.subarray(start, end)));
+          start = end;
+        }
         onProgress((number + 1) / blocks.length);
       }
-      return Uint32Array.from(rows);
     },
   };
-}
-
-// Decodes both the search text and the bodies with one character per byte, so that string offsets
-// equal byte offsets. Case is folded only if the search text is ASCII.
-function makeNeedle(text) {
-  const ascii = /^[\x00-\x7f]*$/.test(text);
-  const normalize = (bytes) => {
-    const characters = new TextDecoder("windows-1252").decode(bytes);
-    return ascii ? characters.toLowerCase() : characters;
-  };
-  return { normalize, text: normalize(new TextEncoder().encode(text)) };
-}
-
-function searchBlock(needle, bytes, rows, first, end, included, sizes) {
-  const haystack = needle.normalize(bytes);
-  let found = haystack.indexOf(needle.text);
-  let start = 0;
-  for (let row = first; row < end && found !== -1; row += 1) {
-    if (included[row] !== 1) continue;
-    const after = start + sizes[row];
-    if (found < start) found = haystack.indexOf(needle.text, start);
-    if (found !== -1 && found + needle.text.length <= after) rows.push(row);
-    // A match that spans two bodies belongs to neither.
-    if (found !== -1 && found < after) found = haystack.indexOf(needle.text, Math.min(after, haystack.length));
-    start = after;
-  }
 }
 
 function readOperations(file, header) {

@@ -4,13 +4,18 @@ import { anomalyEvent, exampleValue } from "./anomalies.js";
 import { defaultAxisName, diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound } from "./bins.js";
 import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
-import { hasPaths, valuePath, mostRelevantRow, pathWindow } from "./path.js";
+import { causeOf, lossEvents, messageEvents, operationEvents } from "./evidence.js";
+import { hasPaths, valuePath, mostRelevantRow, pathMask, pathWindow } from "./path.js";
 import { view } from "./view.js";
 
 /** The number of columns in event order that are legible in a diagram of the usual width. */
 const LEGIBLE_COLUMNS = 48;
-/** A path's window is extended to related events only if that keeps it within this many columns. */
+/**
+ * Unrelated events are left out if a path and the events that explain it span more than this many
+ * columns in event order, or this many times the duration of the path in time.
+ */
 const MAX_PATH_COLUMNS = 4 * LEGIBLE_COLUMNS;
+const MAX_PATH_DURATIONS = 6;
 
 /**
  * Opens the timeline on the path of a value, or on its anomaly if no paths are known. `node` is the
@@ -22,77 +27,85 @@ export function followValue(run, value, node = -1) {
   const anomaly = about.find((index) => run.endpointIndex(anomalies[index].node) === node) ?? about[0];
   if (anomaly !== undefined) view.select({ anomaly });
 
-  if (hasPaths(run)) showPath(run, value, node);
+  if (hasPaths(run)) showPath(run, value, node, causeOf(run, anomaly));
   else if (anomaly !== undefined) showAnomaly(run, anomaly);
   else return;
   view.setTab("timeline");
 }
 
-function showPath(run, value, node) {
+/**
+ * Follows a value, in a window that holds its path and the events that explain its loss. `cause` is
+ * the cause of that loss if it is known, and `proofs` are further events to show.
+ */
+function showPath(run, value, node, cause, proofs = []) {
   // Switch to the time axis if there are latency limits, which can only be drawn in time.
   // Otherwise, when leaving an excerpt, which uses event order, return to the default axis.
   const hasLimits = run.latencyLimits.length > 0;
   if (hasLimits || run.events.excerpt.mask) view.setAxis(hasLimits ? "time" : defaultAxisName(run));
   showExcerpt(run, -1);
-  const path = valuePath(run, value);
-  const row = node >= 0 ? mostRelevantRow(run, path, node) : -1;
-  const { sent, endTime } = run.messages;
-  const { from, to } = pathWindow(run, path, row >= 0 ? [sent[row], endTime[row]] : []);
-
   view.clear();
+  view.clearFilter();
   view.select({ value, node });
+
+  const path = valuePath(run, value);
+  const spreading = messageEvents(run, [...path.steps.map((step) => step.row), ...path.firstDrops]);
+  const row = node >= 0 ? mostRelevantRow(run, path, node) : -1;
+  const events = [...spreading, ...messageEvents(run, [row]), ...lossEvents(run, path, cause), ...proofs].sort((a, b) => a - b);
+  const { from, to } = pathWindow(run, path, events);
   view.setWindow(from, to);
-  showPathInOrder(run, path, row);
+  if (!hasEventOrder(run) || events.length === 0) return;
+
+  const [first, last] = [events[0], events.at(-1)];
+  const ofPath = pathWindow(run, path);
+  const isTooWide =
+    view.axis === "time"
+      ? to - from > MAX_PATH_DURATIONS * (ofPath.to - ofPath.from)
+      : run.events.column[last] - run.events.column[first] > MAX_PATH_COLUMNS;
+  if (isTooWide) {
+    showExcerpt(run, -1, value);
+    view.setAxis("order");
+  }
+
+  const { column } = run.events;
+  const padding = Math.max(3, 0.1 * (column[last] - column[first]));
+  view.order.setWindow(column[first] - padding, column[last] + 2 * padding);
 }
 
 /**
- * Moves the window in event order to the messages of a path. The message in `row` and the crashes
- * that lost the value are included if they are near.
+ * Moves the window in event order to `event` and its `proofs`, and to what led up to them: the whole
+ * excerpt, or else the events just before.
  */
-function showPathInOrder(run, path, row) {
-  const { column, messages } = run.events;
-  const rows = [...path.steps.map((step) => step.row), ...path.firstDrops];
-  const events = rows.flatMap((pathRow) => [messages.sent[pathRow], messages.endTime[pathRow]]);
-  const columns = events.filter(Number.isFinite).map((event) => column[event]);
-  if (columns.length === 0) return;
-
-  const first = columns.reduce((a, b) => Math.min(a, b));
-  const related = [messages.endTime[row], ...path.missing.map(({ down }) => down?.fromEvent)];
-  const near = related.map((event) => column[event]).filter((position) => position - first < MAX_PATH_COLUMNS);
-  const last = [...columns, ...near].reduce((a, b) => Math.max(a, b));
-
-  const padding = Math.max(3, 0.1 * (last - first));
-  view.order.setWindow(first - padding, last + 2 * padding);
-}
-
-/** Moves the window in event order to the whole excerpt, or else to the events before `event`. */
-function showLeadUp(run, event) {
+function showLeadUp(run, event, proofs) {
   const { column, excerpt } = run.events;
+  const columns = [event, ...proofs].map((shown) => column[shown]).sort((a, b) => a - b);
+  const last = columns.at(-1);
   if (excerpt.mask) {
-    const [first, last] = [column[excerpt.mask.indexOf(1)], column[event]];
+    const first = column[excerpt.mask.indexOf(1)];
     const padding = Math.max(2, 0.04 * (last - first));
     view.order.setWindow(first - padding, last + padding);
     return;
   }
 
-  const end = column[event] + LEGIBLE_COLUMNS / 8;
-  view.order.setWindow(end - LEGIBLE_COLUMNS, end);
+  const margin = LEGIBLE_COLUMNS / 8;
+  view.order.setWindow(Math.min(last + margin - LEGIBLE_COLUMNS, columns[0] - margin), last + margin);
 }
 
 /**
  * Limits the diagram to the events that `swelkie show --timeline` selects for the anomaly with this
- * index, or shows all events if there is no such excerpt. The window keeps its period.
+ * index, or else to the path of `value`. Shows all events if there is neither. The window keeps its
+ * period.
  */
-export function showExcerpt(run, index) {
+export function showExcerpt(run, index, value = -1) {
   const { events } = run;
-  const mask = hasEventOrder(run) ? excerptMask(events, index) : null;
-  const anomaly = mask ? index : -1;
-  view.select({ excerpt: anomaly });
-  if (anomaly === events.excerpt.anomaly) return;
+  const ofAnomaly = hasEventOrder(run) ? excerptMask(events, index) : null;
+  const anomaly = ofAnomaly ? index : -1;
+  const isolated = !ofAnomaly && hasEventOrder(run) && hasPaths(run) ? value : -1;
+  view.select({ excerpt: anomaly, isolated });
+  if (anomaly === events.excerpt.anomaly && isolated === events.excerpt.isolated) return;
 
   const { from, to } = view.order.window;
   const [first, last] = [from, Math.min(to, view.order.end - 1)].map((position) => lowerBound(events.column, position));
-  events.excerpt = { anomaly, mask };
+  events.excerpt = { anomaly, isolated, mask: isolated >= 0 ? pathMask(run, valuePath(run, isolated)) : ofAnomaly };
   Object.assign(events, assignColumns(events));
   view.setColumnTimes(events.columnTimes);
   view.order.setWindow(events.column[first], events.column[last] + 1);
@@ -110,20 +123,26 @@ export function showAnomaly(run, index) {
   const value = run.anomalyValue(index);
   view.select({ anomaly: index });
   if (anomaly.kind === "message-storm") showStorm(run);
-  else if (value >= 0 && hasPaths(run)) showPath(run, value, run.endpointIndex(anomaly.node));
+  else if (value >= 0 && hasPaths(run)) showPath(run, value, run.endpointIndex(anomaly.node), causeOf(run, index), operationEvents(run, anomaly));
   else if (anomaly.time_ns != null) showIncident(run, anomaly, index);
   else showFirstOperations(run);
 }
 
 /**
- * Selects the anomaly with this index. If it is the first of a cause, follows the value that the
- * cause's explanation uses as its example.
+ * Like `showAnomaly`, but shows what the explanation of the anomaly's cause names, if it has one. That
+ * explanation may use another value as its example.
  */
 export function showCause(run, index) {
-  showAnomaly(run, index);
-
+  const anomaly = run.report.anomalies[index];
   const value = exampleValue(run, index);
-  if (value >= 0 && value !== run.anomalyValue(index) && hasPaths(run)) showPath(run, value, -1);
+  if (value < 0 || !hasPaths(run) || anomaly.kind === "message-storm") {
+    showAnomaly(run, index);
+    return;
+  }
+
+  const node = value === run.anomalyValue(index) ? run.endpointIndex(anomaly.node) : -1;
+  view.select({ anomaly: index });
+  showPath(run, value, node, causeOf(run, index));
 }
 
 /** Shows all messages of the run. The path of the repeated value would leave out its copies. */
@@ -139,13 +158,16 @@ function showStorm(run) {
 export function showIncident(run, incident, index) {
   const time = incident.time_ns;
   const event = anomalyEvent(run, incident);
+  const proofs = operationEvents(run, incident);
+  const times = [time, ...proofs.map((proof) => run.events.time[proof])].sort((a, b) => a - b);
 
   view.clear();
+  view.clearFilter();
   showExcerpt(run, index);
   if (run.events.excerpt.mask) view.setAxis("order");
-  view.setWindow(time - 0.1 * run.end, time + 0.1 * run.end);
+  view.setWindow(times[0] - 0.1 * run.end, times.at(-1) + 0.1 * run.end);
   if (event >= 0) {
-    showLeadUp(run, event);
+    showLeadUp(run, event, proofs);
     selectEvent(run, event);
   }
   view.select({ node: run.endpointIndex(incident.node) });
@@ -157,6 +179,7 @@ export function showIncident(run, incident, index) {
  */
 export function showFirstOperations(run) {
   view.clear();
+  view.clearFilter();
   showExcerpt(run, -1);
   view.reset();
 
@@ -174,9 +197,12 @@ export function selectMessage(run, row) {
 
 /** Selects an operation, and moves or widens the diagram's window if needed to show it. */
 export function selectOperation(run, operation) {
-  // The operation was picked in a chart, so leave any excerpt or path, which might hide it in the
-  // diagram.
-  if (view.tab !== "timeline") showAllEvents(run);
+  // The operation was picked in a chart, so leave any excerpt, path or filter, which might hide it
+  // in the diagram.
+  if (view.tab !== "timeline") {
+    showAllEvents(run);
+    view.clearFilter();
+  }
 
   const { invoked, completed } = run.events.operations;
   const event = [completed[operation], invoked[operation]].find(Number.isFinite) ?? -1;

@@ -9,7 +9,7 @@ import { canvasFont, color, hatch, legend, seriesColor, strokeCross, strokeLine,
 import { buildFigure } from "./chart.js";
 import { build, button } from "./dom.js";
 import { selectOperation } from "./navigation.js";
-import { pluralize, formatDuration, formatTime, escapeText } from "./text.js";
+import { pluralize, formatDuration, formatTime, escapeText, unescapeJson } from "./text.js";
 import { LEFT_MARGIN, visibleSpan, timeline } from "./timeline.js";
 import { view } from "./view.js";
 import { endpointName } from "./labels.js";
@@ -78,9 +78,9 @@ export function operationLines(run, index) {
   const isPresent = (text) => text && text !== "null";
   const duration = outcome[index] === 3 ? "no reply by the end of the run" : `took ${formatDuration(completed[index] - invoked[index])}`;
   return [
-    `${escapeText(f[fIndex[index]], 40)}${isPresent(input(index)) ? ` ${escapeText(input(index), 120)}` : ""}: ${OUTCOMES[outcome[index]]}`,
-    `${endpointName(run, client[index])} at ${endpointName(run, node[index])}, ${formatTime(invoked[index])}, ${duration}`,
-    isPresent(output(index)) && output(index) !== input(index) ? `result: ${escapeText(output(index), 200)}` : null,
+    `${escapeText(f[fIndex[index]], 40)}${isPresent(input(index)) ? ` ${escapeText(unescapeJson(input(index)), 120)}` : ""}: ${OUTCOMES[outcome[index]]}`,
+    `operation ${index}, ${endpointName(run, client[index])} at ${endpointName(run, node[index])}, ${formatTime(invoked[index])}, ${duration}`,
+    isPresent(output(index)) && output(index) !== input(index) ? `result: ${escapeText(unescapeJson(output(index)), 200)}` : null,
     isPresent(error(index)) ? `error: ${escapeText(error(index), 200)}` : null,
     recovery[index] ? "part of the final recovery phase" : null,
   ].filter(Boolean);

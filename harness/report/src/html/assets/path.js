@@ -80,13 +80,16 @@ function deadlines({ latencyLimits, propagation: { values } }, value) {
 
 /**
  * Returns a mask of the events that concern a path: its messages, what their receivers logged in
- * response, the operation that added the value, and all faults, exits and restarts.
+ * response, the operation that added the value, those that prove its anomalies, and all faults,
+ * exits and restarts.
  */
 export function pathMask(run, { value, steps, drops }) {
   const { count, kind, subject, notes, time } = run.events;
   const { invoked, input } = run.operations;
   const { values } = run.propagation;
   const rows = new Set([...steps.map((step) => step.row), ...drops]);
+  const anomalies = run.report.anomalies.filter((_, index) => run.anomalyValue(index) === value);
+  const proofs = new Set(anomalies.flatMap((anomaly) => anomaly.operations ?? []));
   // For each endpoint, the time of its last delivery if that was on the path.
   const reached = [];
 
@@ -103,7 +106,7 @@ export function pathMask(run, { value, steps, drops }) {
         break;
       case EVENT.invocation:
       case EVENT.completion:
-        mask[event] = invoked[index] === values.invoked[value] && input(index) === values.text(value);
+        mask[event] = proofs.has(index) || (invoked[index] === values.invoked[value] && input(index) === values.text(value));
         break;
       case EVENT.start:
         mask[event] = notes.incarnation[index] > 0;
@@ -141,11 +144,10 @@ function propagationSpan(run, value, steps, firstDrops) {
   return known.length > 0 ? { from: Math.min(...known), to: Math.max(...known) } : { from: 0, to: run.end };
 }
 
-/** Returns a window that shows a path, plus any nearby crashes and `extraTimes`. */
-export function pathWindow(run, path, extraTimes = []) {
-  const maxDistance = Math.max(40 * (path.to - path.from), 0.1 * run.end);
-  const near = [...extraTimes, ...path.missing.map(({ down }) => down?.from)].filter((time) => Math.abs(time - path.from) < maxDistance);
-  const [from, to] = [Math.min(path.from, ...near), Math.max(path.to, ...near)];
+/** Returns a window in time that shows a path, and the further `events`, which are ascending. */
+export function pathWindow(run, path, events = []) {
+  const from = Math.min(path.from, run.events.time[events[0]] ?? Infinity);
+  const to = Math.max(path.to, run.events.time[events.at(-1)] ?? 0);
   const padding = Math.max(0.18 * (to - from), 5e6);
   return { from: from - padding, to: to + padding * 1.6 };
 }

@@ -38,6 +38,7 @@ function mountWholeRunButton(run) {
     }
 
     showAllEvents(run);
+    view.clearFilter();
     view.reset();
     view.order.reset();
   });

@@ -1,8 +1,8 @@
 // Text formatting: escapes untrusted text, and formats numbers with their units.
 
 // Control characters, bidirectional marks and zero-width characters, which could disrupt the
-// display. This is a superset of the characters that `swelkie_protocol::text` escapes.
-const UNSAFE_CHARACTERS = /[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu;
+// display. Apart from the tab, this includes all characters that `swelkie_protocol::text` escapes.
+const UNSAFE_CHARACTERS = /(?!\t)[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu;
 
 /** Escapes unsafe characters. Text longer than `max` is truncated, and its length is appended. */
 export function escapeText(text, max = 200) {
@@ -12,6 +12,15 @@ export function escapeText(text, max = 200) {
   return full.length > max ? `${escaped}… (${formatCount(full.length)} characters)` : escaped;
 }
 
+/**
+ * Replaces the `\uXXXX` escapes of characters beyond ASCII in JSON text with those characters. The
+ * result is equivalent JSON. Some libraries, such as Python's, escape all such characters.
+ */
+export function unescapeJson(json) {
+  // Match an escaped backslash too, so that its second half does not start an escape.
+  return json.replace(/\\\\|\\u(?!00[0-7])([0-9a-fA-F]{4})/g, (escape, code) => (code ? String.fromCharCode(parseInt(code, 16)) : escape));
+}
+
 /** Joins a number and its unit with a no-break space, so that they stay on one line. */
 function withUnit(number, unit) {
   return `${number}\u00a0${unit}`;
@@ -19,7 +28,14 @@ function withUnit(number, unit) {
 
 /** Formats a time in the run, such as `6.307 s`. */
 export function formatTime(ns) {
-  return Number.isFinite(ns) ? withUnit((ns / 1e9).toFixed(3), "s") : "never";
+  return formatTimes([ns])[0];
+}
+
+/** Formats ascending times, with up to six decimals if three would make different times look equal. */
+export function formatTimes(times) {
+  const isEnough = (digits) => times.every((ns, i) => i === 0 || ns === times[i - 1] || (ns / 1e9).toFixed(digits) !== (times[i - 1] / 1e9).toFixed(digits));
+  const digits = [3, 4, 5].find(isEnough) ?? 6;
+  return times.map((ns) => (Number.isFinite(ns) ? withUnit((ns / 1e9).toFixed(digits), "s") : "never"));
 }
 
 /** Formats the time of an event as `swelkie show --timeline` does, and as `--at` takes it. */

@@ -1,11 +1,12 @@
-// The view state that all parts of the report share: the current tab, the selection, and the
-// windows. The diagram has a window in time and one in event order. The charts have their own,
-// because the diagram opens on a few milliseconds, which are no use to a chart.
+// The view state that all parts of the report share: the current tab, the selection, the settings
+// of the controls, and the windows. The diagram has a window in time and one in event order. The
+// charts have their own, because the diagram opens on a few milliseconds, which are no use to a chart.
 //
 //   view.setWindow(…) ────────┐                   ┌─► view.on("window", …)
 //   view.order.setWindow(…) ──┤                   ├─► view.on("diagram", …)
 //   view.charts.setWindow(…) ─┼─► on next frame ──┼─► view.on("charts", …)
 //   view.select(…) ───────────┤                   ├─► view.on("select", …)
+//   view.set(…) ──────────────┤                   ├─► view.on("settings", …)
 //   view.setTab(…) ───────────┘                   └─► view.on("tab", …)
 //
 // Times are in nanoseconds since the start of the run. The window in event order follows the time
@@ -13,10 +14,15 @@
 
 import { lowerBound, upperBound } from "./bins.js";
 
-/** `excerpt` is the index of the anomaly whose events the diagram is limited to. */
-const EMPTY_SELECTION = { row: -1, value: -1, node: -1, operation: -1, event: -1, anomaly: -1, excerpt: -1, time: NaN };
+/** The diagram can be limited to the events of one anomaly, `excerpt`, or of one value, `isolated`. */
+const EMPTY_SELECTION = { row: -1, value: -1, node: -1, operation: -1, event: -1, anomaly: -1, excerpt: -1, isolated: -1, time: NaN };
 /** The fields of the selection that are indices, or -1 if nothing is selected. */
-const SELECTED_INDICES = ["row", "value", "node", "operation", "event", "anomaly", "excerpt"];
+const SELECTED_INDICES = ["row", "value", "node", "operation", "event", "anomaly", "excerpt", "isolated"];
+
+/** The filter of the diagram: a text, and the indices of an endpoint and of a message type. */
+const EMPTY_FILTER = { search: "", endpoint: -1, type: -1 };
+/** The filter, and the controls of the heat map of links. All settings but `search` are integers. */
+const DEFAULT_SETTINGS = { ...EMPTY_FILTER, linkMetric: 0, linkClients: 0 };
 
 /** The narrowest windows: one microsecond, and a few events. */
 const MIN_SPAN_NS = 1000;
@@ -78,6 +84,7 @@ class Viewport {
 /** The viewport in time, with all other view state. */
 class View extends Viewport {
   selection = { ...EMPTY_SELECTION };
+  settings = { ...DEFAULT_SETTINGS };
   /** The axis of the diagram: `time` or `order`. */
   axis = "time";
   order = new Viewport(MIN_SPAN_COLUMNS, () => this.#notify("diagram"));
@@ -86,7 +93,7 @@ class View extends Viewport {
   tab = "";
 
   #columnTimes = [];
-  #listeners = { window: new Set(), diagram: new Set(), charts: new Set(), select: new Set(), tab: new Set() };
+  #listeners = { window: new Set(), diagram: new Set(), charts: new Set(), select: new Set(), settings: new Set(), tab: new Set() };
   /** The events to dispatch in the next frame. */
   #pending = new Set();
 
@@ -131,6 +138,17 @@ class View extends Viewport {
     if (Object.keys(next).every((key) => Object.is(next[key], this.selection[key]))) return;
     this.selection = next;
     this.#notify("select");
+  }
+
+  /** Updates the given settings. */
+  set(change) {
+    if (Object.keys(change).every((key) => change[key] === this.settings[key])) return;
+    this.settings = { ...this.settings, ...change };
+    this.#notify("settings");
+  }
+
+  clearFilter() {
+    this.set(EMPTY_FILTER);
   }
 
   /** Clears the selection except for the anomaly, which the tabs continue to explain. */
@@ -181,15 +199,20 @@ export function makeView(requestFrame = (callback) => requestAnimationFrame(call
 export const view = makeView();
 
 /** Formats a view as a URL fragment without `#`, such as `tab=timeline&t=5.1-7.25&row=12`, in seconds. */
-export function formatHash({ tab, window, selection, end, axis, order }) {
+export function formatHash({ tab, window, selection, settings, end, axis, order, charts }) {
   const parts = tab ? [`tab=${tab}`] : [];
   if (window.from > 0 || window.to < end) parts.push(`t=${formatSeconds(window.from)}-${formatSeconds(window.to)}`);
   if (axis === "order") parts.push(`events=${order.window.from.toFixed(1)}-${order.window.to.toFixed(1)}`);
+  if (charts.window.from > 0 || charts.window.to < charts.end) parts.push(`charts=${formatSeconds(charts.window.from)}-${formatSeconds(charts.window.to)}`);
 
   for (const key of SELECTED_INDICES) {
     if (selection[key] >= 0) parts.push(`${key}=${selection[key]}`);
   }
   if (Number.isFinite(selection.time)) parts.push(`time=${formatSeconds(selection.time)}`);
+
+  for (const [key, value] of Object.entries(settings)) {
+    if (value !== DEFAULT_SETTINGS[key]) parts.push(new URLSearchParams({ [key]: value }));
+  }
   return parts.join("&");
 }
 
@@ -198,21 +221,28 @@ function formatSeconds(ns) {
 }
 
 /**
- * Parses a URL fragment into `{ tab, window, events, selection }`. All but `selection` are null if
- * the fragment lacks them. Returns null if the fragment is not in the format of `formatHash`.
+ * Parses a URL fragment into `{ tab, window, events, charts, selection, settings }`. The first four
+ * are null if the fragment lacks them. Returns null if the fragment is not in the format of
+ * `formatHash`.
  */
 export function parseHash(text) {
-  const parsed = { tab: null, window: null, events: null, selection: {} };
-  for (const part of text.replace(/^#/, "").split("&")) {
-    const [, key, value] = /^(\w+)=(.*)$/.exec(part) ?? [];
+  const parts = [...new URLSearchParams(text.replace(/^#/, ""))];
+  if (parts.length === 0) return null;
+
+  const parsed = { tab: null, window: null, events: null, charts: null, selection: {}, settings: { ...DEFAULT_SETTINGS } };
+  for (const [key, value] of parts) {
     const range = /^(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)$/.exec(value);
+    const scaledRange = (factor) => ({ from: Number(range[1]) * factor, to: Number(range[2]) * factor });
     const isNumber = /^\d+(?:\.\d+)?$/.test(value);
 
-    if (key === "t" && range) parsed.window = { from: Number(range[1]) * 1e9, to: Number(range[2]) * 1e9 };
-    else if (key === "events" && range) parsed.events = { from: Number(range[1]), to: Number(range[2]) };
+    if (key === "t" && range) parsed.window = scaledRange(1e9);
+    else if (key === "events" && range) parsed.events = scaledRange(1);
+    else if (key === "charts" && range) parsed.charts = scaledRange(1e9);
     else if (key === "tab") parsed.tab = value;
     else if (key === "time" && isNumber) parsed.selection.time = Number(value) * 1e9;
     else if (SELECTED_INDICES.includes(key) && isNumber) parsed.selection[key] = Math.trunc(Number(value));
+    else if (key === "search") parsed.settings.search = value;
+    else if (Object.hasOwn(DEFAULT_SETTINGS, key) && isNumber) parsed.settings[key] = Math.trunc(Number(value));
     else return null;
   }
   return parsed;
