@@ -387,7 +387,7 @@ fn distinguishes_running_from_killed() {
         "{running}"
     );
     assert!(
-        summary.starts_with("UNKNOWN: the run is still in progress")
+        summary.starts_with("Running: the run is still in progress")
             && summary.contains("messages "),
         "{summary}"
     );

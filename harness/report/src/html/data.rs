@@ -9,7 +9,7 @@ use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::timestamp;
 use swelkie_store::KeyMetric;
-use swelkie_store::archive::{Archive, Messages, Operations, Window};
+use swelkie_store::archive::{Archive, Messages, Operations, RunState, Window};
 use swelkie_store::regular_file;
 use swelkie_store::report::{MergedTrace, Report};
 
@@ -21,6 +21,7 @@ use super::operations::{self, ValueBudget};
 use super::propagation::{PropagationHeader, ValuePaths};
 use super::topology::{self, GraphLayout};
 use super::{HtmlOptions, messages};
+use crate::page::Badge;
 use crate::shell;
 
 /// The version of the data format, which `assets/model.js` reads.
@@ -28,6 +29,8 @@ const FORMAT_VERSION: u32 = 3;
 
 /// The encoded data of an HTML report.
 pub(super) struct ReportData {
+    /// The verdict, or the fact that the run is in progress.
+    pub badge: Badge,
     /// The column container. See [`Columns::pack`].
     pub container: Vec<u8>,
     /// The compressed blocks of message bodies.
@@ -133,6 +136,10 @@ impl ReportData {
         let container = records.encode(options, &mut omissions);
 
         ReportData {
+            badge: match archive.state {
+                RunState::InProgress => Badge::Running,
+                _ => Badge::for_run(&archive.report),
+            },
             container,
             blocks: records.blocks.blocks,
             messages: records.messages.rows.len(),

@@ -67,7 +67,7 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
 
     let page = Page {
         kind: PageKind::Run,
-        badge: Some(Badge::for_run(report)),
+        badge: Some(data.badge),
         subject: format!("{} on {}", report.spec.workload(), report.spec.target()),
         headline: report.headline.clone(),
         facts: Vec::new(),

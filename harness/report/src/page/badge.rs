@@ -18,6 +18,8 @@ pub enum Badge {
     Unknown,
     /// The run failed before any node started.
     NotRun,
+    /// The run is in progress.
+    Running,
     /// All results are as expected.
     Passed,
     /// At least one result is not as expected.
@@ -75,6 +77,7 @@ impl Badge {
             Badge::Invalid => "Invalid",
             Badge::Unknown => "Unknown",
             Badge::NotRun => "Not run",
+            Badge::Running => "Running",
             Badge::Passed => "Passed",
             Badge::Failed => "Failed",
             Badge::Incomplete => "Incomplete",
@@ -86,7 +89,7 @@ impl Badge {
         match self {
             Badge::Valid | Badge::Passed => "good",
             Badge::Invalid | Badge::NotRun | Badge::Failed => "bad",
-            Badge::Unknown | Badge::Incomplete => "warn",
+            Badge::Unknown | Badge::Running | Badge::Incomplete => "warn",
         }
     }
 
@@ -95,6 +98,7 @@ impl Badge {
             Badge::Valid | Badge::Passed => "✓",
             Badge::Invalid | Badge::NotRun | Badge::Failed => "✗",
             Badge::Unknown | Badge::Incomplete => "?",
+            Badge::Running => "…",
         }
     }
 }

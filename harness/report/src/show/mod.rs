@@ -12,7 +12,7 @@ mod tests;
 pub mod timeline;
 mod value;
 
-use swelkie_store::archive::Archive;
+use swelkie_store::archive::{Archive, RunState};
 use swelkie_store::report::Report;
 
 use crate::render::REPORT;
@@ -43,7 +43,11 @@ impl Terminal {
 #[must_use]
 pub fn run(archive: &Archive, terminal: &Terminal, detail: Detail) -> String {
     let report = with_current_paths(archive);
-    let mut text = summary::wrapped_summary(&report, terminal.color, terminal.width, detail);
+    let summarize = match archive.state {
+        RunState::InProgress => summary::running_summary,
+        _ => summary::wrapped_summary,
+    };
+    let mut text = summarize(&report, terminal.color, terminal.width, detail);
     if terminal.ascii {
         text = ascii(&text);
     }

@@ -55,24 +55,54 @@ impl Detail {
 /// Renders the summary of a run without line wrapping. The result ends with a newline.
 #[must_use]
 pub fn summary(report: &Report, color: bool) -> String {
-    render(SummaryWriter::new(color), report, Detail::Abridged)
+    render(
+        SummaryWriter::new(color),
+        report,
+        run_label(report),
+        Detail::Abridged,
+    )
 }
 
 /// Renders the summary of a run, wrapped to `width` columns.
 #[must_use]
 pub fn wrapped_summary(report: &Report, color: bool, width: usize, detail: Detail) -> String {
-    render(SummaryWriter::new(color).with_width(width), report, detail)
+    render(
+        SummaryWriter::new(color).with_width(width),
+        report,
+        run_label(report),
+        detail,
+    )
+}
+
+/// Like [`wrapped_summary`], for a run that is in progress and has no verdict yet.
+pub(crate) fn running_summary(
+    report: &Report,
+    color: bool,
+    width: usize,
+    detail: Detail,
+) -> String {
+    render(
+        SummaryWriter::new(color).with_width(width),
+        report,
+        ("Running", style::UNDECIDED),
+        detail,
+    )
 }
 
 /// Appends the [brief](Detail::Brief) summary of a run, in the colors and width of `out`.
 pub fn write_summary(out: &mut SummaryWriter, report: &Report) {
-    for line in render(out.empty_copy(), report, Detail::Brief).lines() {
+    for line in render(out.empty_copy(), report, run_label(report), Detail::Brief).lines() {
         out.line(line);
     }
 }
 
-fn render(mut out: SummaryWriter, report: &Report, detail: Detail) -> String {
-    write_headline(&mut out, run_label(report), &report.headline);
+fn render(
+    mut out: SummaryWriter,
+    report: &Report,
+    label: (&str, anstyle::Style),
+    detail: Detail,
+) -> String {
+    write_headline(&mut out, label, &report.headline);
     findings::write_causes(&mut out, report, detail);
     if detail == Detail::Full {
         findings::write_further_anomalies(&mut out, report);
