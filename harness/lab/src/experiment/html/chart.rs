@@ -7,6 +7,7 @@ use itertools::Itertools as _;
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
+use plotters::style::text_anchor::{HPos, Pos, VPos};
 
 use super::axis::{Axis, tick_label};
 use super::labels;
@@ -46,6 +47,8 @@ const ERROR_BAR_WIDTH: u32 = 6;
 const DASH_LENGTH: i32 = 3;
 const DASH_GAP: i32 = 4;
 const LINE_WIDTH: u32 = 2;
+/// The distance of a mark's text from its line, which leaves room for the marker of a point.
+const MARK_GAP: i32 = 8;
 const DOT_RADIUS: i32 = 3;
 /// A ring is larger than a dot, so that both are visible where they coincide.
 const RING_RADIUS: i32 = 5;
@@ -92,6 +95,7 @@ pub(crate) struct Chart {
     /// The texts beside points, the most important first.
     labels: Vec<Label>,
     bands: Vec<Band>,
+    marks: Vec<Mark>,
 }
 
 /// The text beside a point.
@@ -109,6 +113,13 @@ pub(super) struct Band {
     /// The text in the legend.
     pub name: String,
     pub x: Range<f64>,
+}
+
+/// A dashed vertical line, with a text above it.
+#[derive(Clone, Debug)]
+pub(super) struct Mark {
+    pub text: String,
+    pub x: f64,
 }
 
 /// A named sequence of points.
@@ -204,6 +215,7 @@ impl Chart {
             series,
             labels: Vec::new(),
             bands: Vec::new(),
+            marks: Vec::new(),
         }
     }
 
@@ -217,6 +229,12 @@ impl Chart {
     pub(super) fn with_bands(mut self, mut bands: Vec<Band>) -> Chart {
         bands.retain(|band| band.x.start < self.x.range.end && self.x.range.start < band.x.end);
         self.bands = bands;
+        self
+    }
+
+    /// Marks some values on the x axis.
+    pub(super) fn with_marks(mut self, marks: Vec<Mark>) -> Chart {
+        self.marks = marks;
         self
     }
 
@@ -276,6 +294,7 @@ impl Chart {
     fn draw(&self, canvas: &Canvas) -> DrawResult {
         let mut chart = ChartBuilder::on(canvas)
             .margin(10)
+            .margin_top(if self.marks.is_empty() { 10 } else { 30 })
             .margin_right(20)
             .x_label_area_size(40)
             .y_label_area_size(70)
@@ -300,6 +319,19 @@ impl Chart {
             ];
             Rectangle::new(corners, BLACK.mix(0.12).filled())
         }))?;
+        for mark in &self.marks {
+            let ends = [self.y.range.start, self.y.range.end].map(|y| (mark.x, y));
+            chart.draw_series(DashedLineSeries::new(
+                ends,
+                DASH_LENGTH,
+                DASH_GAP,
+                BLACK.into(),
+            ))?;
+
+            let (x, y) = chart.backend_coord(&ends[1]);
+            let font = TextStyle::from(FONT).pos(Pos::new(HPos::Center, VPos::Bottom));
+            canvas.draw(&Text::new(mark.text.as_str(), (x, y - MARK_GAP), font))?;
+        }
         // Draw the baselines last, because a solid line at the same height would hide them.
         let layers = self
             .colored_series()

@@ -4,9 +4,10 @@ use itertools::Itertools as _;
 use maud::{Markup, html};
 
 use super::axis::Axis;
-use super::chart::{Chart, Kind, PALETTE, Point, Series};
+use super::chart::{Chart, Kind, Mark, PALETTE, Point, Series};
 use super::rows::{self, Group};
 use super::scaled_point;
+use crate::experiment::Experiment;
 use crate::experiment::table::{self, format_brief, format_cell};
 use crate::interval::Confidence;
 use crate::measure::Metric;
@@ -14,21 +15,52 @@ use crate::result::CellResult;
 use crate::sweep::{Unit, XAxis};
 
 /// Renders a figure for each of the `metrics` that was measured, apart from one on the x axis.
-pub(super) fn figures(cells: &[CellResult], metrics: &[Metric], x: Option<&XAxis>) -> Vec<Markup> {
+pub(super) fn figures(
+    experiment: &Experiment,
+    cells: &[CellResult],
+    metrics: &[Metric],
+) -> Vec<Markup> {
+    let x = experiment.x.as_ref();
     let swept = match x {
         Some(XAxis::Setting(name)) => Some(name.as_str()),
         _ => rows::swept_name(cells),
     };
     let groups = rows::group(cells, swept);
+    let marks = match x {
+        Some(XAxis::Metric(_)) => Vec::new(),
+        _ => percentages_in_title(&experiment.title, &groups),
+    };
 
     metrics
         .iter()
         .filter(|&&metric| x != Some(&XAxis::Metric(metric)))
         .filter(|&&metric| table::measured_values(cells, metric).next().is_some())
         .map(|&metric| match lines(&groups, metric, x) {
-            Some(chart) => chart.render(),
+            Some(chart) => chart.with_marks(marks.clone()).render(),
             None => bars(&groups, metric),
         })
+        .collect()
+}
+
+/// Returns a mark for each swept percentage that the `title` of the experiment asks about.
+fn percentages_in_title(title: &str, groups: &[Group]) -> Vec<Mark> {
+    let title = title.replace(" %", "%");
+    let words: Vec<&str> = title
+        .split(|c: char| !c.is_ascii_digit() && !matches!(c, '.' | '%'))
+        .map(|word| word.trim_end_matches('.'))
+        .collect();
+
+    groups
+        .iter()
+        .flat_map(|group| &group.rows)
+        .filter_map(|(number, _)| *number)
+        .filter(|number| number.unit == Unit::Percent)
+        .unique_by(|number| number.millionths)
+        .map(|number| Mark {
+            text: format!("{}%", number.value()),
+            x: number.value(),
+        })
+        .filter(|mark| words.contains(&mark.text.as_str()))
         .collect()
 }
 

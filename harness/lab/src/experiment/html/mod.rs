@@ -49,7 +49,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
     let shown = experiment.shown_metrics(cells);
     let searches = threshold::charts(&experiment.searches, thresholds);
     let mut charts: Vec<Markup> = searches.iter().map(Chart::render).collect();
-    charts.extend(metrics::figures(cells, &shown, experiment.x.as_ref()));
+    charts.extend(metrics::figures(experiment, cells, &shown));
     let (main_charts, other_charts) = charts.split_at(charts.len().min(MAIN_CHARTS));
 
     let comparisons = table::comparisons(table::checks(cells, thresholds));
