@@ -24,6 +24,7 @@ use swelkie_report::ci;
 use swelkie_report::page::Page;
 use swelkie_report::render::REPORT;
 use swelkie_report::summary::{SummaryWriter, safe};
+use swelkie_store::report::SuiteTest;
 use swelkie_store::store;
 
 use crate::arguments::RunnerArguments;
@@ -226,7 +227,7 @@ impl<'a> Runner<'a> {
         });
         let record = self.start_shard(work)?;
 
-        let runs = self.execute(progress);
+        let runs = self.execute(kind, progress);
 
         if let Some(mut record) = record {
             if let ShardResults::Suite(shard) = &mut record.results {
@@ -258,7 +259,18 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn execute(&mut self, mut progress: SuiteProgress) -> Vec<RunResult> {
+    fn execute(&mut self, kind: SuiteKind, mut progress: SuiteProgress) -> Vec<RunResult> {
+        // A sweep has no names that the user would recognize.
+        let mut tests = self.suite.tests.clone();
+        if kind != SuiteKind::Sweep {
+            for test in &mut tests {
+                test.harness.suite_test = Some(SuiteTest {
+                    suite: self.suite.name.clone(),
+                    test: test.name.clone(),
+                });
+            }
+        }
+
         // A shard keeps the reports of all runs, because the later merge may write a CI report with
         // a case for every run.
         let is_shard = self.arguments.shard.is_some();
@@ -279,7 +291,7 @@ impl<'a> Runner<'a> {
             next_flush: Duration::ZERO,
             last_write: Duration::ZERO,
         };
-        let runs = suite::run_suite(&self.suite.tests, &limits, &mut watcher);
+        let runs = suite::run_suite(&tests, &limits, &mut watcher);
         watcher.flush();
         progress.clear();
         runs

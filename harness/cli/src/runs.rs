@@ -11,7 +11,7 @@ use swelkie_protocol::text::list;
 use swelkie_report::serve::{newest_page, page_in};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{SummaryWriter, safe};
-use swelkie_store::archive::{self, Archive};
+use swelkie_store::archive::{self, Archive, RunState, StoredRun};
 
 use super::error::{bail_usage, usage_error};
 use super::{environment, terminal};
@@ -82,12 +82,14 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
     // pass, or else the newest run. After a test with many seeds, the link would point to a failed
     // run too.
     let names = archive::names(store).unwrap_or_default();
-    let has_failed = |name: &&String| {
-        Archive::open(&store.join(name))
-            .is_ok_and(|run| run.report.exit_status != ExitStatus::Success)
+    let has_failed = |run: &StoredRun| {
+        let archive = run.archive.as_ref();
+        run.state() != RunState::Skipped
+            && archive.is_ok_and(|archive| archive.report.exit_status != ExitStatus::Success)
     };
-    match names.iter().find(has_failed).or(names.first()) {
-        Some(name) => Ok(store.join(name)),
+    let runs = || archive::newest_first(store, &names);
+    match runs().find(has_failed).or_else(|| runs().next()) {
+        Some(run) => Ok(run.directory),
         None if is_run(&latest) => Ok(latest),
         None => bail_usage!(
             "no runs found in {}\nhelp: create one with `swelkie test`, or select another store with --store",

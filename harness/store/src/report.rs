@@ -399,6 +399,15 @@ pub struct HostInputs {
     pub visible_cpu: Option<String>,
 }
 
+/// The names of a suite and of one of its tests.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SuiteTest {
+    /// The name of the suite.
+    pub suite: String,
+    /// The name of the test.
+    pub test: String,
+}
+
 /// Details of one execution, which can differ between runs with the same seed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunInfo {
@@ -430,6 +439,15 @@ pub struct RunInfo {
     pub link_conditions: Vec<String>,
     /// The start time, in UTC.
     pub started: String,
+    /// The nanoseconds by which the start followed `started`, which has only whole seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_subsec_ns: Option<u32>,
+    /// The test that the run belongs to, if it is part of a suite or a comparison.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suite_test: Option<SuiteTest>,
+    /// The reason why the run's suite reported it as skipped, although it had already started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<String>,
     /// The wall-clock duration in seconds, including the checks and the writing of files.
     pub wall_s: f64,
     /// The cost of the run in events. It is not stored.

@@ -8,6 +8,7 @@ use swelkie_engine::EngineOptions;
 use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
 use swelkie_spec::{Faults, Key, RunSpec, Variable};
+use swelkie_store::report::SuiteTest;
 
 use crate::build_watch::BuildWatch;
 use crate::environment::Environment;
@@ -48,6 +49,9 @@ pub struct Harness {
     /// The versions of the programs that the runs so far have tested.
     #[doc(hidden)]
     pub build: BuildWatch,
+    /// The test that the runs belong to, which their results record.
+    #[doc(hidden)]
+    pub suite_test: Option<SuiteTest>,
 }
 
 impl Default for Harness {
@@ -62,6 +66,7 @@ impl Default for Harness {
             max_operations: EngineOptions::default().max_operations,
             interrupt: None,
             build: BuildWatch::default(),
+            suite_test: None,
         }
     }
 }

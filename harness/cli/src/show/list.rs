@@ -9,7 +9,7 @@ use swelkie::{ExitStatus, names};
 use swelkie_report::listing::{RunRow, table};
 use swelkie_report::show::{self, Terminal};
 use swelkie_spec::Key;
-use swelkie_store::archive::{self, RunState, StoredRun};
+use swelkie_store::archive::{self, RunState};
 
 use crate::error::{bail_usage, usage_error};
 use crate::{print, runs, terminal};
@@ -54,10 +54,10 @@ impl ListArguments {
     )]
     fn read_rows(&self, store: &Path, names: &[String]) -> Vec<RunRow> {
         let now = SystemTime::now();
-        names
-            .iter()
-            .filter(|name| self.matches_workload(name))
-            .map(|name| RunRow::new(&StoredRun::open(store, name), now))
+        let mut names = names.to_vec();
+        names.retain(|name| self.matches_workload(name));
+        archive::newest_first(store, &names)
+            .map(|run| RunRow::new(&run, now))
             .filter(|row| self.matches_verdict(row))
             .take(self.limit.unwrap_or(usize::MAX))
             .collect()

@@ -112,6 +112,8 @@ fn report_is_self_contained_with_strict_csp() {
     let policy = "default-src 'none'; script-src 'sha256-";
     assert!(html.contains(policy), "{}", &html[..500]);
     assert_eq!(html.matches("<script").count(), 1);
+    // The icon is empty, and keeps the browser from fetching one.
+    let html = html.replace(r#"<link rel="icon" href="data:,">"#, "");
     for forbidden in [
         " src=",
         "<link",

@@ -1,6 +1,7 @@
 //! The table of runs in a store, for the terminal and the web server. The current time is a
 //! parameter, so the output is deterministic.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
@@ -11,12 +12,14 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::archive::{RunState, StoredRun};
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, SuiteTest};
 
 use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
 
-/// Maximum length of a target's file name, and of the error of an unreadable run.
+/// Maximum length of a target's file name, of the name of a suite or a test, and of the error of an
+/// unreadable run.
 const MAX_TARGET_CHARS: usize = 32;
+const MAX_NAME_CHARS: usize = 40;
 const MAX_ERROR_CHARS: usize = 300;
 
 /// One row of the table: the key facts of a run.
@@ -38,6 +41,9 @@ pub struct RunRow {
     pub age_s: Option<f64>,
     /// Wall-clock duration in seconds. For a run in progress, the time elapsed so far.
     pub duration_s: Option<f64>,
+    /// The suite and the test that the run belongs to, if any.
+    #[serde(flatten)]
+    pub suite_test: Option<SuiteTest>,
     /// The parameters of the run, or `None` if it is unreadable.
     #[serde(flatten)]
     pub plan: Option<RunParameters>,
@@ -60,9 +66,9 @@ pub struct RunParameters {
     pub target: String,
     /// `live` or `sim`.
     pub mode: String,
-    /// Number of planned faults.
-    pub faults: usize,
-    /// The distinct actions of the faults, such as `kill` and `partition`.
+    /// Number of faults that occurred, or `None` if the run is unfinished.
+    pub faults: Option<usize>,
+    /// The distinct actions of those faults, such as `kill` and `partition`.
     pub actions: BTreeSet<String>,
     /// The seed of the run.
     pub seed: u64,
@@ -81,6 +87,7 @@ impl RunRow {
             started: None,
             age_s: None,
             duration_s: None,
+            suite_test: None,
             plan: None,
             ok: None,
             operations: None,
@@ -96,7 +103,11 @@ impl RunRow {
 
     /// Fills in the fields that only a readable run has.
     fn add_report(&mut self, report: &Report, now: SystemTime) {
-        self.headline.clone_from(&report.headline);
+        self.headline = match &report.run.skipped {
+            Some(reason) => format!("the suite did not count this run: {reason}"),
+            None => report.headline.clone(),
+        };
+        self.suite_test.clone_from(&report.run.suite_test);
         self.exit_status = report.is_finished().then_some(report.exit_status);
         self.plan = Some(RunParameters::new(report));
 
@@ -121,15 +132,13 @@ impl RunRow {
 impl RunParameters {
     fn new(report: &Report) -> RunParameters {
         let spec = &report.spec;
-        let actions = report
-            .faults
-            .iter()
-            .map(|fault| fault.scope.action.to_string());
+        let occurred = report.faults.iter().filter(|fault| fault.start.is_some());
+        let actions = occurred.clone().map(|fault| fault.scope.action.to_string());
         RunParameters {
             workload: spec.workload().to_owned(),
             target: spec.target(),
             mode: spec.mode().to_owned(),
-            faults: report.planned_faults,
+            faults: report.is_finished().then(|| occurred.count()),
             actions: actions.collect(),
             seed: spec.seed().0,
         }
@@ -151,6 +160,7 @@ pub(crate) fn state_label(state: RunState) -> String {
 pub(crate) enum Column {
     Run,
     Verdict,
+    Test,
     Age,
     Start,
     Workload,
@@ -165,9 +175,10 @@ pub(crate) enum Column {
 
 impl Column {
     /// All columns, from left to right.
-    pub(crate) const ALL: [Column; 12] = [
+    pub(crate) const ALL: [Column; 13] = [
         Column::Run,
         Column::Verdict,
+        Column::Test,
         Column::Age,
         Column::Start,
         Column::Workload,
@@ -181,7 +192,7 @@ impl Column {
     ];
 
     /// The columns that are removed if the table is too wide, starting with the least important.
-    const REMOVAL_ORDER: [Column; 9] = [
+    const REMOVAL_ORDER: [Column; 10] = [
         Column::Start,
         Column::Workload,
         Column::Seed,
@@ -191,12 +202,32 @@ impl Column {
         Column::Duration,
         Column::Operations,
         Column::Target,
+        Column::Test,
     ];
+
+    /// Returns the columns of a table of `runs`. It names their tests only if any of them has one.
+    pub(crate) fn for_runs(runs: &[RunRow]) -> Vec<Column> {
+        let has_tests = runs.iter().any(|run| run.suite_test.is_some());
+        let mut columns = Column::ALL.to_vec();
+        columns.retain(|&column| has_tests || column != Column::Test);
+        columns
+    }
+
+    /// Returns the name of the column in a URL.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Column::Test => "test",
+            Column::Start => "start",
+            Column::MessagesPerOperation => "msgs-per-op",
+            _ => self.heading(),
+        }
+    }
 
     pub(crate) fn heading(self) -> &'static str {
         match self {
             Column::Run => "run",
             Column::Verdict => "verdict",
+            Column::Test => "suite: test",
             Column::Age => "when",
             Column::Start => "start (UTC)",
             Column::Workload => "workload",
@@ -223,12 +254,13 @@ impl Column {
         let text = match self {
             Column::Run => Some(safe(&run.name)),
             Column::Verdict => Some(state_label(run.verdict)),
+            Column::Test => run.suite_test.as_ref().map(format_test),
             Column::Age => run.age_s.map(format_age),
             Column::Start => run.started.as_deref().map(format_start),
             Column::Workload => plan.map(|plan| safe(&plan.workload)),
             Column::Target => plan.map(|plan| short_target(&plan.target)),
             Column::Mode => plan.map(|plan| safe(&plan.mode)),
-            Column::Faults => plan.map(format_faults),
+            Column::Faults => plan.and_then(format_faults),
             Column::Seed => plan.map(|plan| plan.seed.to_string()),
             Column::Operations => format_operations(run),
             Column::MessagesPerOperation => {
@@ -240,6 +272,54 @@ impl Column {
         };
         text.unwrap_or_default()
     }
+
+    /// Sorts `runs`, which must be newest first, by this column. Empty cells come last.
+    pub(crate) fn sort(self, runs: &mut [RunRow], is_descending: bool) {
+        // Keep the order of the runs that started within one second, which `compare` cannot tell.
+        if self == Column::Start && !is_descending {
+            runs.reverse();
+        }
+        runs.sort_by(|a, b| {
+            if is_descending {
+                self.compare(b, a)
+            } else {
+                self.compare(a, b)
+            }
+        });
+        runs.sort_by_cached_key(|run| self.cell(run).is_empty());
+    }
+
+    fn compare(self, a: &RunRow, b: &RunRow) -> Ordering {
+        let by_integer = |key: fn(&RunRow) -> Option<u64>| key(a).cmp(&key(b));
+        let by_float = |key: fn(&RunRow) -> Option<f64>| {
+            key(a)
+                .unwrap_or_default()
+                .total_cmp(&key(b).unwrap_or_default())
+        };
+        match self {
+            Column::Faults => by_integer(|run| Some(run.plan.as_ref()?.faults? as u64)),
+            Column::Seed => by_integer(|run| Some(run.plan.as_ref()?.seed)),
+            Column::Operations => by_integer(|run| run.ok),
+            Column::Age => by_float(|run| run.age_s),
+            Column::MessagesPerOperation => by_float(|run| run.msgs_per_op),
+            Column::Duration => by_float(|run| run.duration_s),
+            Column::Run
+            | Column::Verdict
+            | Column::Test
+            | Column::Start
+            | Column::Workload
+            | Column::Target
+            | Column::Mode => self.cell(a).cmp(&self.cell(b)),
+        }
+    }
+}
+
+fn format_test(SuiteTest { suite, test }: &SuiteTest) -> String {
+    format!(
+        "{}: {}",
+        excerpt(suite, MAX_NAME_CHARS),
+        excerpt(test, MAX_NAME_CHARS)
+    )
 }
 
 fn format_operations(run: &RunRow) -> Option<String> {
@@ -268,14 +348,13 @@ fn short_target(target: &str) -> String {
 }
 
 /// Formats the number of faults and their actions, such as `3 kill partition`.
-fn format_faults(plan: &RunParameters) -> String {
+fn format_faults(plan: &RunParameters) -> Option<String> {
     let actions: Vec<String> = plan.actions.iter().map(|action| safe(action)).collect();
-    match (plan.faults, actions.len()) {
+    Some(match (plan.faults?, actions.len()) {
         (0, _) => "none".to_owned(),
         (count, 1..=3) => format!("{count} {}", actions.join(" ")),
-        (count, 0) => count.to_string(),
         (count, kinds) => format!("{count} of {kinds} kinds"),
-    }
+    })
 }
 
 /// Formats an age, such as `42 s ago`, `3 min ago`, `5 h ago` or `12 days ago`.
@@ -333,7 +412,7 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
 
 /// Formats the table with as many columns as fit in `width`.
 fn fit_table(runs: &[RunRow], width: usize) -> String {
-    let mut columns = Column::ALL.to_vec();
+    let mut columns = Column::for_runs(runs);
     for least_important in Column::REMOVAL_ORDER {
         let text = format_table(runs, &columns);
         if text.lines().all(|line| line.chars().count() <= width) {
@@ -369,7 +448,7 @@ fn style(state: RunState) -> anstyle::Style {
     match state {
         RunState::Valid => GOOD,
         RunState::Invalid | RunState::NotRun | RunState::Unreadable => BAD,
-        RunState::Unknown | RunState::Killed | RunState::InProgress => HINT,
+        RunState::Unknown | RunState::Skipped | RunState::Killed | RunState::InProgress => HINT,
     }
 }
 

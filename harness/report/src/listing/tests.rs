@@ -70,8 +70,8 @@ fn table_lists_unfinished_and_unreadable_runs() {
     let expected = "\
 run          verdict      when      start (UTC)          workload   target             mode  faults  seed              ok  msgs/op           took
 ─────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
-broadcast/a  in progress  90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7                           90.0 s so far
-broadcast/b  killed       90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7
+broadcast/a  in progress  90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live             7                           90.0 s so far
+broadcast/b  killed       90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live             7
 broadcast/c  INVALID      90 s ago  2026-11-22 12:18:54  broadcast  my-\\u{1b}[31mnode  live  none       7  1,234 of 1,300                  20.6 s
 broadcast/d  unreadable
 

@@ -190,6 +190,8 @@ impl Page {
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="generator" content={ "swelkie " (env!("CARGO_PKG_VERSION")) };
                     title { (safe_line(&self.title())) }
+                    // Without an icon, Firefox asks for `/favicon.ico`, which the policy forbids.
+                    link rel="icon" href="data:,";
                     (additions.head)
                 }
                 body class=[self.badge.map(Badge::class)] data-page=(self.kind.label()) {

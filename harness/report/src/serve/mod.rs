@@ -13,6 +13,7 @@
 
 mod files;
 mod host;
+mod index;
 mod listen;
 mod pages;
 mod path;
@@ -143,15 +144,20 @@ impl Site {
 
         let token = path::parameter(&request.uri, "token");
         if self.authenticator.is_valid(token.as_bytes()) {
-            return Ok(self.authenticator.log_in(&request.headers));
+            return Ok(self.authenticator.log_in(request));
         }
-        if !self.authenticator.has_cookie(&request.headers) {
+        // The style sheet and the script are public, because the page that asks for a login needs them.
+        let asset = routes::asset(&request.uri);
+        if asset.is_none() && !self.authenticator.has_cookie(&request.headers) {
             return Err(HttpError::MissingToken);
         }
 
         match request.method {
             // `hyper` omits the body of the response to `HEAD`.
-            Method::GET | Method::HEAD => routes::get(&self.store, &request.uri),
+            Method::GET | Method::HEAD => match asset {
+                Some(response) => Ok(response),
+                None => routes::get(&self.store, &request.uri),
+            },
             _ => Err(HttpError::WriteMethod),
         }
     }

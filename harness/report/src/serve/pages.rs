@@ -1,7 +1,8 @@
 //! The HTML pages of the server, as pure functions.
 //!
 //! `maud` escapes markup. Control characters and bidirectional marks are escaped separately before
-//! that. Every page works without JavaScript; the script only refreshes the `#live` element.
+//! that. Every page works without JavaScript; the script refreshes the `#live` element, and
+//! notes where the next login should lead.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
@@ -13,21 +14,34 @@ use swelkie_store::archive::RunState;
 
 use super::files::ServedFiles;
 use super::saved::SavedPage;
-use crate::listing::{Column, RunRow, format_start, state_label};
+use crate::listing::RunRow;
 use crate::page::{self, Additions, Badge, Page, PageKind, encode_path};
 
 /// The script of every page.
 pub(super) const SCRIPT: &str = include_str!("serve.js");
 
+/// The links from a report or a saved page to the start page, and to the files beside it.
+///
+/// The server appends them, so that they are also in the reports of earlier releases, but not in a
+/// report that is opened from disk. A browser moves whatever follows `</html>` into the body.
+pub(super) const STORE_LINKS: &str = r#"
+<style>
+#store { position: absolute; top: 0; right: 0; padding: 0.15rem 0.5rem; background: var(--subtle); }
+#store a { color: var(--n0); font-size: 0.85rem; }
+:root.tabbed #status { margin-right: 10rem; }
+@media print { #store { display: none; } }
+</style>
+<nav id="store" aria-label="Store"><a href="/">All results</a><a href=".">Files</a></nav>
+"#;
+
 /// Maximum length of a displayed name or headline, and of one segment of a file's path.
-const MAX_TEXT_CHARS: usize = 200;
+pub(super) const MAX_TEXT_CHARS: usize = 200;
 const MAX_SEGMENT_CHARS: usize = 100;
 
 /// Renders a page of the server, whose style sheet and script are separate resources.
-fn render(page: &Page) -> String {
+pub(super) fn render(page: &Page) -> String {
     page.render_with(&Additions {
         head: html! {
-            link rel="icon" href="data:,";
             link rel="stylesheet" href="/serve.css";
             script src="/serve.js" defer {}
         },
@@ -43,173 +57,25 @@ fn render(page: &Page) -> String {
 
 /// Renders an error page.
 pub(super) fn error(status: StatusCode, text: &str) -> String {
+    let login_id = (status == StatusCode::FORBIDDEN).then_some("login");
     render(&Page {
         kind: PageKind::Store,
         badge: None,
         subject: format!("error {}", status.as_u16()),
         headline: status.canonical_reason().unwrap_or("Error").to_owned(),
         facts: Vec::new(),
-        body: html! { p.prose { (printable(text)) } },
+        body: html! { p.prose id=[login_id] { (printable(text)) } },
     })
 }
 
-/// The data for one page of the index.
-pub(super) struct Index<'a> {
-    /// The path of the store, as the user gave it.
-    pub store: &'a str,
-    /// The suites, hunts and experiments on this page.
-    pub saved_pages: &'a [SavedPage],
-    /// The runs on this page.
-    pub runs: &'a [RunRow],
-    /// The verdict that the runs are filtered by, if any.
-    pub verdict: Option<&'a str>,
-    /// The `skip` parameter of the next page, if there is one.
-    pub next: Option<usize>,
-}
-
-/// Renders the list of suites, hunts, experiments and runs.
-pub(super) fn index(index: &Index) -> String {
-    let body = html! {
-        div #live {
-            @if !index.saved_pages.is_empty() {
-                @let table = saved_page_table(index.saved_pages);
-                (page::section("pages", "Suites, hunts and experiments", table))
-            }
-            (page::section("runs", "Runs", run_list(index)))
-        }
-    };
-    render(&Page {
-        kind: PageKind::Store,
-        badge: None,
-        subject: index.store.to_owned(),
-        headline: "Results".to_owned(),
-        facts: Vec::new(),
-        body,
-    })
-}
-
-fn saved_page_table(pages: &[SavedPage]) -> Markup {
-    html! {
-        div.scroll {
-            table.unwrapped {
-                thead {
-                    tr { th { "result" } th { "verdict" } th { "kind" } th { "saved (UTC)" } th { "files" } }
-                }
-                tbody { @for page in pages { (saved_page_row(page)) } }
-            }
-        }
-    }
-}
-
-fn saved_page_row(page: &SavedPage) -> Markup {
-    let entry = &page.entry;
-    let url = path_url(&page.directory);
-    let saved = humantime::format_rfc3339_seconds(page.modified).to_string();
-
-    html! {
-        tr {
-            td.prose {
-                a href={ (url) "/" (entry.kind.file_name()) } { (excerpt(&entry.subject, MAX_TEXT_CHARS)) }
-                br;
-                span.muted { (excerpt(&entry.headline, MAX_TEXT_CHARS)) }
-            }
-            td { @if let Some(badge) = entry.badge { (badge.render()) } }
-            td { (entry.kind.label()) }
-            td { (format_start(&saved)) }
-            td { a href=(url) { (display_path(&page.directory)) } }
-        }
-    }
-}
-
-fn run_list(index: &Index) -> Markup {
-    html! {
-        (verdict_filters(index.verdict))
-        @if index.runs.is_empty() {
-            p {
-                "No runs yet."
-                @if index.verdict.is_none() { " Start one with " code { "swelkie test" } "." }
-            }
-        } @else {
-            div.scroll.tall { (run_table(index.runs)) }
-        }
-        @if let Some(skip) = index.next {
-            p { a rel="next" href=(page_url(skip, index.verdict)) { "Older runs" } }
-        }
-    }
-}
-
-fn page_url(skip: usize, verdict: Option<&str>) -> String {
-    match verdict {
-        Some(verdict) => format!("/?skip={skip}&verdict={verdict}"),
-        None => format!("/?skip={skip}"),
-    }
-}
-
-/// Renders one link per verdict, and marks the one that is `selected`.
-fn verdict_filters(selected: Option<&str>) -> Markup {
-    html! {
-        nav.filters aria-label="Verdicts" {
-            a href="/" aria-current=[selected.is_none().then_some("page")] { "all" }
-            @for state in RunState::ALL {
-                @let current = (selected == Some(state.name())).then_some("page");
-                a href={ "/?verdict=" (state.name()) } aria-current=[current] {
-                    (state_label(state))
-                }
-            }
-        }
-    }
-}
-
-fn run_table(runs: &[RunRow]) -> Markup {
-    // Omit the age and the workload, which the start time and the run's name already show.
-    let columns: Vec<Column> = Column::ALL
-        .into_iter()
-        .filter(|column| !matches!(column, Column::Age | Column::Workload))
-        .collect();
-
-    html! {
-        table.unwrapped {
-            thead {
-                tr { @for column in &columns { th.number[column.is_numeric()] { (column.heading()) } } }
-            }
-            tbody {
-                @for run in runs {
-                    tr { @for &column in &columns { (cell(run, column)) } }
-                }
-            }
-        }
-    }
-}
-
-fn cell(run: &RunRow, column: Column) -> Markup {
-    match column {
-        Column::Run => html! {
-            td.prose {
-                a href=(run_url(run)) { (column.cell(run)) }
-                br;
-                span.muted { (excerpt(&run.headline, MAX_TEXT_CHARS)) }
-            }
-        },
-        Column::Verdict => html! { td { (state_badge(run.verdict)) } },
-        _ => html! { td.number[column.is_numeric()] { (column.cell(run)) } },
-    }
-}
-
-/// Returns the verdict of a run in `state`, or `None` if the run is unfinished or unreadable.
-fn badge(state: RunState) -> Option<Badge> {
+/// Returns the verdict of a run in `state`, or `None` if it has none, or none that counts.
+pub(super) fn badge(state: RunState) -> Option<Badge> {
     match state {
         RunState::Valid => Some(Badge::Valid),
         RunState::Invalid => Some(Badge::Invalid),
         RunState::Unknown => Some(Badge::Unknown),
         RunState::NotRun => Some(Badge::NotRun),
-        RunState::InProgress | RunState::Killed | RunState::Unreadable => None,
-    }
-}
-
-fn state_badge(state: RunState) -> Markup {
-    match badge(state) {
-        Some(badge) => badge.render(),
-        None => html! { span.verdict.warn { (state_label(state)) } },
+        RunState::Skipped | RunState::InProgress | RunState::Killed | RunState::Unreadable => None,
     }
 }
 
@@ -217,7 +83,8 @@ fn state_badge(state: RunState) -> Markup {
 /// files.
 pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> String {
     let url = run_url(run);
-    let progress_id = (run.verdict == RunState::InProgress).then_some("live");
+    let is_running = run.verdict == RunState::InProgress;
+    let progress_id = is_running.then_some("live");
 
     let body = html! {
         @if run.verdict != RunState::Unreadable {
@@ -233,7 +100,7 @@ pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> 
     };
     render(&Page {
         kind: PageKind::Run,
-        badge: badge(run.verdict),
+        badge: badge(run.verdict).or(is_running.then_some(Badge::Running)),
         subject: run.name.clone(),
         headline: run.headline.clone(),
         facts: Vec::new(),
@@ -272,16 +139,16 @@ fn file_list(parent_url: &str, files: &ServedFiles) -> Markup {
 }
 
 /// Returns the percent-encoded `path`, with a leading slash.
-fn path_url(path: &[OsString]) -> String {
+pub(super) fn path_url(path: &[OsString]) -> String {
     let segments = path.iter().map(|segment| segment.as_bytes());
     format!("/{}", encode_path(segments))
 }
 
-fn run_url(run: &RunRow) -> String {
+pub(super) fn run_url(run: &RunRow) -> String {
     format!("/{}", encode_path(run.name.split('/').map(str::as_bytes)))
 }
 
-fn display_path(path: &[OsString]) -> String {
+pub(super) fn display_path(path: &[OsString]) -> String {
     let segments = path
         .iter()
         .map(|segment| excerpt(segment.as_bytes(), MAX_SEGMENT_CHARS));

@@ -34,10 +34,9 @@ pub(crate) const REPORT_POLICY: &str = "sandbox allow-scripts allow-downloads al
      default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
      img-src data: blob:; font-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The policy of a saved page: no scripts. The page keeps the server's origin. Otherwise the
-/// browser would not send the token's cookie when the reader follows a link to a run.
-pub(crate) const SAVED_PAGE_POLICY: &str = "sandbox allow-same-origin; default-src 'none'; \
-     style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+/// The policy of a saved page: a unique origin and no scripts.
+pub(crate) const SAVED_PAGE_POLICY: &str = "sandbox; default-src 'none'; \
+     style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The headers of every response, unless its handler replaces them.
 const SECURITY_HEADERS: [(&str, &str); 7] = [
@@ -97,7 +96,7 @@ fn stream(
 }
 
 /// Sets a header, replacing its previous value.
-pub(super) fn set_header(response: &mut Response, name: HeaderName, value: &'static str) {
+fn set_header(response: &mut Response, name: HeaderName, value: &'static str) {
     let value = HeaderValue::from_static(value);
     response.headers_mut().insert(name, value);
 }
@@ -119,6 +118,25 @@ pub(super) fn stream_file(
     let mut response = stream(tokio::fs::File::from_std(file), length, content_type);
     set_header(&mut response, header::CONTENT_SECURITY_POLICY, policy);
     Ok(response)
+}
+
+/// Streams a report or a saved page, followed by the [links](pages::STORE_LINKS) that lead out of it.
+pub(super) fn stream_page(
+    page: impl AsyncRead + Send + 'static,
+    length: u64,
+    policy: &'static str,
+) -> Response {
+    let links = pages::STORE_LINKS.as_bytes();
+    let content = page.take(length).chain(links);
+    let mut response = stream(content, length + links.len() as u64, HTML);
+    set_header(&mut response, header::CONTENT_SECURITY_POLICY, policy);
+    response
+}
+
+/// Like [`stream_page`], for a page that is stored in `file`.
+pub(super) fn stream_stored_page(file: File, policy: &'static str) -> io::Result<Response> {
+    let length = file.metadata()?.len();
+    Ok(stream_page(tokio::fs::File::from_std(file), length, policy))
 }
 
 /// A failed request. The response is an HTML page with the error's message.

@@ -4,29 +4,28 @@
 
 use std::ffi::OsString;
 use std::fs::File;
-use std::io;
+use std::io::{self, Cursor};
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use hyper::{Uri, header};
+use hyper::Uri;
 use swelkie_protocol::units::{Unit, parse_duration};
-use swelkie_store::archive::{self, Archive, StoredRun, Window};
+use swelkie_store::archive::{Archive, StoredRun, Window};
 
+use super::index::{self, Query};
 use super::path::{StorePath, parameter};
 use super::response::{
-    self, HTML, HttpError, RAW_FILE_POLICY, REPORT_POLICY, Response, SAVED_PAGE_POLICY, set_header,
-    stream_file,
+    self, HTML, HttpError, RAW_FILE_POLICY, REPORT_POLICY, Response, SAVED_PAGE_POLICY,
+    stream_file, stream_page, stream_stored_page,
 };
-use super::saved::{self, SavedPage};
+use super::saved::SavedPage;
 use super::{files, pages};
 use crate::html::{self, HtmlOptions};
 use crate::listing::RunRow;
 use crate::render::REPORT;
 use crate::show::{self, Terminal};
 use crate::summary::Detail;
-
-const RUNS_PER_PAGE: usize = 100;
 
 /// The imaginary terminal for which the progress of an unfinished run is formatted.
 const PROGRESS_TERMINAL: Terminal = Terminal {
@@ -35,12 +34,19 @@ const PROGRESS_TERMINAL: Terminal = Terminal {
     ascii: false,
 };
 
+/// Returns the style sheet or the script of the server's pages, if `uri` names one of them.
+pub(super) fn asset(uri: &Uri) -> Option<Response> {
+    match uri.path() {
+        "/serve.css" => Some(response::text("text/css", crate::page::STYLE)),
+        "/serve.js" => Some(response::text("text/javascript", pages::SCRIPT)),
+        _ => None,
+    }
+}
+
 /// Returns the response to a `GET` request, without access control.
 pub(super) fn get(store: &Store, uri: &Uri) -> Result<Response, HttpError> {
     match uri.path() {
         "/" => list_runs(store, uri),
-        "/serve.css" => Ok(response::text("text/css", crate::page::STYLE)),
-        "/serve.js" => Ok(response::text("text/javascript", pages::SCRIPT)),
         encoded => {
             let StorePath(path) = StorePath::parse(encoded).ok_or(HttpError::NotFound)?;
             match &path[..] {
@@ -51,13 +57,6 @@ pub(super) fn get(store: &Store, uri: &Uri) -> Result<Response, HttpError> {
             }
         }
     }
-}
-
-/// The runs that one page of the list shows.
-struct PageOfRuns {
-    runs: Vec<RunRow>,
-    /// The number of stored runs that precede the next page, or `None` if this page is the last.
-    next_skip: Option<usize>,
 }
 
 /// The state that all handlers share.
@@ -107,52 +106,6 @@ impl Store {
         show::run(archive, &PROGRESS_TERMINAL, Detail::Abridged)
     }
 
-    /// Renders one page of the list of runs, newest first.
-    fn list_page(&self, verdict: Option<&str>, skip: usize, now: SystemTime) -> io::Result<String> {
-        let page = self.find_runs(verdict, skip, now)?;
-
-        let is_start_page = skip == 0 && verdict.is_none();
-        let saved_pages = if is_start_page {
-            saved::list(&self.directory)?
-        } else {
-            Vec::new()
-        };
-
-        Ok(pages::index(&pages::Index {
-            saved_pages: &saved_pages,
-            store: &self.directory.to_string_lossy(),
-            runs: &page.runs,
-            verdict,
-            next: page.next_skip,
-        }))
-    }
-
-    /// Returns one page of the runs with this `verdict`, or of all runs if it is `None`. The search
-    /// starts after the `skip` newest runs, whatever their verdicts.
-    fn find_runs(
-        &self,
-        verdict: Option<&str>,
-        skip: usize,
-        now: SystemTime,
-    ) -> io::Result<PageOfRuns> {
-        let names = archive::names(&self.directory)?;
-
-        let mut runs = Vec::new();
-        let mut next_skip = None;
-        for (index, name) in names.iter().enumerate().skip(skip) {
-            let run = RunRow::new(&StoredRun::open(&self.directory, name), now);
-            if verdict.is_some_and(|verdict| verdict != run.verdict.name()) {
-                continue;
-            }
-            if runs.len() == RUNS_PER_PAGE {
-                next_skip = Some(index);
-                break;
-            }
-            runs.push(run);
-        }
-        Ok(PageOfRuns { runs, next_skip })
-    }
-
     /// Returns the response for `path` if it names the page of a suite, hunt or experiment.
     fn saved_page_response(&self, path: &[OsString]) -> Option<io::Result<Response>> {
         let (name, directory) = path.split_last()?;
@@ -162,20 +115,13 @@ impl Store {
         }
 
         let file = files::open(&self.directory, path).ok()?;
-        Some(stream_file(file, HTML, SAVED_PAGE_POLICY))
+        Some(stream_stored_page(file, SAVED_PAGE_POLICY))
     }
 }
 
 #[expect(clippy::disallowed_methods, reason = "shows the age of each run")]
 fn list_runs(store: &Store, uri: &Uri) -> Result<Response, HttpError> {
-    let verdict = parameter(uri, "verdict");
-    let verdict = match verdict.as_str() {
-        "" => None,
-        name => Some(name),
-    };
-    let skip = parameter(uri, "skip").parse().unwrap_or(0);
-
-    let page = store.list_page(verdict, skip, SystemTime::now())?;
+    let page = index::render(&store.directory, Query::parse(uri), SystemTime::now())?;
     Ok(response::text(HTML, page))
 }
 
@@ -245,18 +191,13 @@ fn show_report(store: &Store, path: &[OsString], uri: &Uri) -> Result<Response, 
     if let Some(window) = requested_window(uri)? {
         options.window = window;
     } else if let Ok(file) = store.open_file(run, REPORT) {
-        let response = stream_file(file, HTML, REPORT_POLICY)?;
-        return Ok(response);
+        return Ok(stream_stored_page(file, REPORT_POLICY)?);
     }
 
     let _guard = store.lock_for_loading();
-    let mut response = response::text(HTML, html::render(&archive, &options).html);
-    set_header(
-        &mut response,
-        header::CONTENT_SECURITY_POLICY,
-        REPORT_POLICY,
-    );
-    Ok(response)
+    let report = html::render(&archive, &options).html;
+    let length = report.len() as u64;
+    Ok(stream_page(Cursor::new(report), length, REPORT_POLICY))
 }
 
 /// Sends a file: a saved page as HTML, an SVG as a sandboxed image, and anything else as plain text.

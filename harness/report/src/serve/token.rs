@@ -4,7 +4,7 @@
 //! ```text
 //!   GET /?token=…   ─► sets a cookie and redirects, so the token leaves the address bar
 //!   Cookie: …       ─► allowed
-//!   neither         ─► 403
+//!   neither         ─► 403, whose script notes the address for the next login
 //! ```
 //!
 //! The token appears in the URL on stdout, and in no link, log or command line.
@@ -13,14 +13,20 @@ use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use hyper::header::{self, HeaderValue};
+use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode};
+use percent_encoding::percent_decode;
 use subtle::ConstantTimeEq as _;
 use tempfile::TempPath;
 
-use super::response::{self, HTML, Response, set_header};
+use super::path::StorePath;
+use super::response::{self, HTML, Response};
 
 /// The number of random bytes in a token.
 const TOKEN_BYTES: usize = 24;
+
+/// The cookie in which `serve.js` notes the URL of a page that was refused.
+const WANTED_COOKIE: &str = "swelkie-wanted";
 
 /// The secret token of one server.
 pub(crate) struct Authenticator {
@@ -71,43 +77,76 @@ impl Authenticator {
 
     /// Returns `true` if the request has the cookie that [`Authenticator::log_in`] sets.
     pub(super) fn has_cookie(&self, headers: &HeaderMap) -> bool {
-        // The cookies of other servers on this host arrive too, and need not be ASCII.
-        let prefix = format!("{}=", self.cookie_name);
-        headers
-            .get_all(header::COOKIE)
-            .iter()
-            .flat_map(|cookies| cookies.as_bytes().split(|&byte| byte == b';'))
-            .filter_map(|cookie| cookie.trim_ascii().strip_prefix(prefix.as_bytes()))
-            .any(|token| self.is_valid(token))
+        cookies(headers, &self.cookie_name).any(|token| self.is_valid(token))
     }
 
-    /// Stores the token in a cookie and sends the browser to the start page.
-    pub(super) fn log_in(&self, headers: &HeaderMap) -> Response {
+    /// Stores the token in a cookie, and sends the browser to the page that the user wants.
+    pub(super) fn log_in(&self, request: &Parts) -> Response {
         // Dropping the path deletes the file.
         *self.url_file.lock().unwrap_or_else(PoisonError::into_inner) = None;
 
-        let cookie = format!(
-            "{}={}; HttpOnly; SameSite=Strict; Path=/",
+        // The cookie is `Lax`, because a sandboxed report counts as another site. A browser would
+        // withhold a `Strict` cookie when the report is reloaded, or one of its links is followed.
+        // `Lax` lets another site open a page in a window, but not read it, embed it or fetch it.
+        let login = format!(
+            "{}={}; HttpOnly; SameSite=Lax; Path=/",
             self.cookie_name, self.token
         );
-        let cookie = HeaderValue::try_from(cookie).expect("the cookie is ASCII");
-        let mut response = response::text(HTML, "");
-        response.headers_mut().insert(header::SET_COOKIE, cookie);
+        let forget_wanted = format!("{WANTED_COOKIE}=; Max-Age=0; Path=/");
+        let location = requested_page(request)
+            .or_else(|| refused_page(&request.headers))
+            .unwrap_or(HeaderValue::from_static("/"));
 
-        // If the user followed a link from another site, use a page refresh instead of a redirect.
-        // A browser would withhold the strict cookie across a redirect, but a refresh counts as a
-        // new navigation from this origin.
-        if headers
-            .get("sec-fetch-site")
-            .is_some_and(|site| site == "cross-site")
-        {
-            set_header(&mut response, header::REFRESH, "0; url=/");
-        } else {
-            *response.status_mut() = StatusCode::FOUND;
-            set_header(&mut response, header::LOCATION, "/");
+        let mut response = response::text(HTML, "");
+        *response.status_mut() = StatusCode::FOUND;
+        let headers = response.headers_mut();
+        headers.insert(header::LOCATION, location);
+        for cookie in [login, forget_wanted] {
+            let cookie = HeaderValue::try_from(cookie).expect("the cookie is ASCII");
+            headers.append(header::SET_COOKIE, cookie);
         }
         response
     }
+}
+
+/// Returns the values of the cookies called `name`.
+fn cookies<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    // The cookies of other servers on this host arrive too, and need not be ASCII.
+    headers
+        .get_all(header::COOKIE)
+        .iter()
+        .flat_map(|cookies| cookies.as_bytes().split(|&byte| byte == b';'))
+        .filter_map(move |cookie| {
+            let rest = cookie.trim_ascii().strip_prefix(name.as_bytes())?;
+            rest.strip_prefix(b"=")
+        })
+}
+
+/// Returns the address of a login request without its token, if it names a path in the store.
+fn requested_page(request: &Parts) -> Option<HeaderValue> {
+    let path = request.uri.path();
+    // Check the path, because a browser would read `//name` as the address of another host.
+    StorePath::parse(path)?;
+
+    let query = request.uri.query().unwrap_or_default();
+    let others = form_urlencoded::parse(query.as_bytes()).filter(|(key, _)| key != "token");
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(others)
+        .finish();
+    let separator = if query.is_empty() { "" } else { "?" };
+    HeaderValue::try_from(format!("{path}{separator}{query}")).ok()
+}
+
+/// Returns the URL of the page that this browser was last refused, if it is on this server. Any
+/// server on the same host can have set the cookie.
+fn refused_page(headers: &HeaderMap) -> Option<HeaderValue> {
+    let root = format!("http://{}/", headers.get(header::HOST)?.to_str().ok()?);
+    let encoded = cookies(headers, WANTED_COOKIE).next()?;
+    let url = percent_decode(encoded).decode_utf8().ok()?;
+    if !url.starts_with(&root) {
+        return None;
+    }
+    HeaderValue::from_str(&url).ok()
 }
 
 #[cfg(test)]

@@ -1,62 +1,215 @@
-// Tests the live updates of `swelkie serve`, and the links between its pages.
+// Tests `swelkie serve`: the login, the links between its pages, the list of runs and its updates.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { test } from "node:test";
-import { launch, ready } from "./browser.mjs";
-import { runSwelkie, scratch, swelkie } from "./runs.mjs";
+import { launch, openTab, ready, saveScreenshot, textOf } from "./browser.mjs";
+import { runDirectory, runSwelkie, scratch, serve, storeOf, swelkie } from "./runs.mjs";
 
-test("server lists a live run and links its report", { timeout: 120000 }, async () => {
-  const directory = scratch();
-  const start = (...args) => spawn(swelkie(), args, { cwd: directory, stdio: ["ignore", "pipe", "ignore"] });
-  const server = start("serve", "--port", "0");
-  const page = await (await launch()).newPage();
+const SLOW = { timeout: 120000 };
+const ECHO = ["test", "-w", "echo", "--builtin", "echo", "--sim", "--time-limit", "1", "--no-report", "-q"];
+
+/** Opens an empty page, which is closed when the test of `context` ends. */
+async function newPage(context, options = {}) {
+  const page = await (await launch()).newPage(options);
+  context.after(() => page.close());
+  return page;
+}
+
+/** Serves `store`, and returns a page that shows its list. */
+async function logIn(context, store, options) {
+  const page = await newPage(context, options);
+  await page.goto(await serve(context, store));
+  return page;
+}
+
+/** Returns the cells below a heading of the list of runs. */
+async function column(page, heading) {
+  const index = (await page.locator("#runs th").allTextContents()).indexOf(heading);
+  return (await page.locator(`#runs td:nth-child(${index + 1})`).allTextContents()).map((text) => text.trim());
+}
+
+test("server lists a live run and links its report", SLOW, async (context) => {
+  const store = scratch();
+  const page = await logIn(context, store);
   const errors = [];
   page.on("pageerror", (error) => errors.push(error));
   page.on("console", (line) => line.type() === "error" && errors.push(line.text()));
-  try {
-    const url = await new Promise((resolve) => server.stdout.once("data", (text) => resolve(String(text).trim())));
-    await page.goto(url);
-    await page.getByText("No runs yet").waitFor();
-    start("test", "-w", "broadcast", "--builtin", "flood", "--time-limit", "8", "--rate", "20", "--seed", "1", "-q");
-    await page.getByRole("cell", { name: "in progress", exact: true }).waitFor();
-    await page.locator("td a").click();
-    const live = page.locator("#live", { hasText: "messages" });
-    const before = await live.innerText();
-    await page.waitForFunction((text) => document.getElementById("live").innerText !== text, before);
-    await page.locator("h1 .verdict.good").waitFor();
-    await page.getByRole("link", { name: "Report", exact: true }).click();
-    await ready(page);
-    assert.deepEqual(errors, []);
-  } finally {
-    await page.close();
-    server.kill();
-  }
+
+  await page.getByText("No runs yet").waitFor();
+  spawn(swelkie(), ["test", "-w", "broadcast", "--builtin", "flood", "--time-limit", "8", "--rate", "20", "--seed", "1", "-q", "--store", store], { stdio: "ignore" });
+  await page.getByRole("cell", { name: "in progress", exact: true }).waitFor();
+  await page.click("td a");
+  const live = page.locator("#live", { hasText: "messages" });
+  const before = await live.innerText();
+  assert.match(before, /^Running: /);
+  assert.match(await page.locator("h1 .verdict").innerText(), /Running/);
+  await page.waitForFunction((text) => document.getElementById("live").innerText !== text, before);
+  await page.locator("h1 .verdict.good").waitFor();
+  await page.getByRole("link", { name: "Report", exact: true }).click();
+  await ready(page);
+  assert.deepEqual(errors, []);
 });
 
-test("links lead from the index through a hunt to its run", { timeout: 120000 }, async () => {
+test("links lead from the index through a hunt to its run", SLOW, async (context) => {
   const store = scratch();
   runSwelkie(["hunt", "-w", "broadcast", "--builtin", "flood", "--seed", "1", "--stress-count", "2", "-q", "--store", store], 1);
-  const server = spawn(swelkie(), ["serve", "--port", "0", "--store", store], { stdio: ["ignore", "pipe", "ignore"] });
-  const page = await (await launch()).newPage();
+  const page = await logIn(context, store);
   const mastheadColor = () => page.locator(".masthead").evaluate((masthead) => getComputedStyle(masthead).backgroundColor);
-  try {
-    const url = await new Promise((resolve) => server.stdout.once("data", (text) => resolve(String(text).trim())));
-    await page.goto(url);
-    const indexColor = await mastheadColor();
-    assert.notEqual(indexColor, "rgba(0, 0, 0, 0)");
+  const indexColor = await mastheadColor();
+  assert.notEqual(indexColor, "rgba(0, 0, 0, 0)");
 
-    await page.locator("#pages").getByRole("link", { name: "broadcast on flood" }).click();
-    await page.locator(".masthead", { hasText: "hunt" }).waitFor();
-    assert.match(await page.locator("header dl").innerText(), /workload\s+broadcast\s+program\s+flood/);
-    assert.equal(await mastheadColor(), indexColor);
+  await page.locator("#pages").getByRole("link", { name: "broadcast on flood" }).click();
+  await page.locator(".masthead", { hasText: "hunt" }).waitFor();
+  assert.match(await page.locator("header dl").innerText(), /workload\s+broadcast\s+program\s+flood/);
+  assert.equal(await mastheadColor(), indexColor);
+  assert.ok(await page.getByRole("link", { name: "All results" }).isVisible());
 
-    // The browser must send the token's cookie, although the hunt's page is sandboxed.
-    await page.locator(".card .action").first().click();
-    await ready(page);
-    assert.equal(await mastheadColor(), indexColor);
-  } finally {
-    await page.close();
-    server.kill();
+  // The browser must send the token's cookie, although the hunt's page is sandboxed.
+  await page.locator(".card .action").first().click();
+  await ready(page);
+  assert.equal(await mastheadColor(), indexColor);
+});
+
+test("served report survives reload and Back, and leads to its files and the list", SLOW, async (context) => {
+  const page = await logIn(context, storeOf("lost"));
+  await page.click("#runs td a");
+  await ready(page);
+  await openTab(page, "network");
+  assert.equal((await page.reload()).status(), 200);
+  await ready(page);
+  await saveScreenshot(page, "serve-report");
+
+  await page.getByRole("link", { name: "Files" }).click();
+  await page.getByRole("link", { name: "history.jsonl" }).waitFor();
+  await page.goBack();
+  await ready(page);
+  assert.ok(await page.locator("#network").isVisible());
+
+  await page.getByRole("link", { name: "All results" }).click();
+  await page.getByRole("link", { name: "files" }).click();
+  await page.getByRole("link", { name: "history.jsonl" }).waitFor();
+});
+
+test("script in a stored report cannot read the store", SLOW, async (context) => {
+  const store = scratch();
+  const run = join(store, "broadcast/run");
+  cpSync(runDirectory("lost"), run, { recursive: true });
+  // This page lacks the policy that a real report declares, so only the server's policy applies.
+  writeFileSync(join(run, "report.html"), "<!doctype html><title>replaced</title>");
+  const page = await logIn(context, store);
+  await page.click("#runs td a");
+  await page.waitForURL(/report/);
+
+  assert.equal(await page.evaluate(() => origin), "null");
+  assert.equal(await page.evaluate(() => fetch("results.json").then(() => "read", () => "refused")), "refused");
+});
+
+test("link that is opened before the login leads to its view afterward", SLOW, async (context) => {
+  const login = await serve(context, storeOf("lost"));
+  const link = new URL(`/broadcast/${basename(runDirectory("lost"))}/report.html#tab=network&anomaly=0`, login).href;
+  const page = await newPage(context);
+  assert.equal((await page.goto(link)).status(), 403);
+
+  await page.goto(login);
+  await ready(page);
+  assert.equal(page.url(), link);
+  assert.ok(await page.locator("#network").isVisible());
+
+  await page.goto(login);
+  assert.equal(await textOf(page, "h1"), "Results", "the link is followed only once");
+});
+
+test("list is newest first within a second, sorts, and says when nothing matches", SLOW, async (context) => {
+  const store = scratch();
+  const seeds = ["9", "100", "10"];
+  for (const seed of seeds) {
+    // Move the runs into one second, whatever the speed of the machine.
+    const own = scratch();
+    runSwelkie([...ECHO, "--seed", seed, "--store", own], 0);
+    const results = JSON.parse(readFileSync(join(own, "latest/results.json"), "utf8"));
+    assert.ok(results.run.started_subsec_ns > 0);
+    Object.assign(results.run, { started: "2026-01-01T00:00:00Z", started_subsec_ns: seeds.indexOf(seed) });
+    const run = join(store, `echo/2026-01-01T00-00-00-${seed}`);
+    cpSync(join(own, "latest"), run, { recursive: true, dereference: true });
+    writeFileSync(join(run, "results.json"), JSON.stringify(results));
   }
+  const printed = JSON.parse(runSwelkie(["show", "--list", "--json", "--store", store], 0));
+  assert.deepEqual(printed.map(({ seed }) => String(seed)), seeds.toReversed());
+
+  const page = await logIn(context, store);
+  assert.deepEqual(await column(page, "seed"), seeds.toReversed());
+  for (const [heading, order, expected] of [["seed", "ascending", ["9", "10", "100"]], ["seed", "descending", ["100", "10", "9"]], ["start (UTC)", "ascending", seeds]]) {
+    await page.getByRole("link", { name: heading }).click();
+    await page.locator(`th[aria-sort=${order}]`, { hasText: heading }).waitFor();
+    assert.deepEqual(await column(page, "seed"), expected);
+  }
+
+  await page.getByRole("link", { name: "INVALID" }).click();
+  await page.getByText("No runs match").waitFor();
+});
+
+test("rows name their test, a skipped test, and the faults that occurred", SLOW, async (context) => {
+  const directory = scratch();
+  const path = (name) => join(directory, name);
+  // The first test fails only after the second has run, whose result `--fail-fast` then discards.
+  writeFileSync(path("wait"), `#!/bin/sh\nuntil [ -e ${path("done")} ]; do sleep 0.05; done\necho wrong\nexit 1\n`, { mode: 0o755 });
+  writeFileSync(path("signal"), `#!/bin/sh\ntouch ${path("done")}\necho wrong\nexit 1\n`, { mode: 0o755 });
+  writeFileSync(path("faults.toml"), `
+    [[fault]]
+    kind = "pause"
+    targets = ["n0"]
+    at = "100ms"
+    for = "100ms"
+    [[fault]]
+    kind = "kill"
+    targets = ["n0"]
+    on = { log = "never written" }
+    optional = true
+    for = "100ms"
+  `);
+  writeFileSync(path("nightly.toml"), `
+    defaults = { workload = "echo", builtin = "echo", sim = true, time-limit = "1s", seeds = 1 }
+    [[test]]
+    name = "first"
+    checker = "./wait"
+    faults = "faults.toml"
+    [[test]]
+    name = "second"
+    checker = "./signal"
+  `);
+  runSwelkie(["suite", path("nightly.toml"), "--fail-fast", "--jobs", "2", "--store", path("store")], 1);
+
+  const page = await logIn(context, path("store"));
+  await page.getByRole("link", { name: "suite: test" }).click();
+  await page.locator("th[aria-sort=ascending]").waitFor();
+  assert.deepEqual(await column(page, "suite: test"), ["nightly: first", "nightly: second"]);
+  assert.deepEqual(await column(page, "verdict"), ["✗ Invalid", "skipped"]);
+  assert.deepEqual(await column(page, "faults"), ["1 pause", "none"]);
+  await saveScreenshot(page, "serve-list");
+});
+
+test("updates of the list keep the reader's place", SLOW, async (context) => {
+  const store = scratch();
+  runSwelkie([...ECHO, "--test-count", "20", "--keep", "all", "--store", store], 0);
+  const page = await logIn(context, store, { viewport: { width: 600, height: 400 } });
+  const link = await page.locator("#runs tbody tr").nth(10).getByRole("link", { name: "files" }).elementHandle();
+  await link.focus();
+  const place = () => link.evaluate((element) => {
+    const { x, y } = element.getBoundingClientRect();
+    return { hasFocus: element === document.activeElement, isInView: x > 0 && x < innerWidth, y: Math.round(y) };
+  });
+  const before = await place();
+  assert.ok(before.hasFocus && before.isInView);
+
+  const run = spawn(swelkie(), ["test", "-w", "echo", "--builtin", "echo", "--time-limit", "100", "-q", "--store", store], { stdio: "ignore" });
+  context.after(() => (run.kill(), once(run, "exit")));
+  const elapsed = page.getByRole("cell", { name: "so far" });
+  await elapsed.filter({ hasNotText: await elapsed.innerText() }).waitFor();
+  const after = await place();
+  assert.ok(after.hasFocus && Math.abs(after.y - before.y) < 20, JSON.stringify([before, after]));
+  assert.ok(await page.locator("#runs .scroll").evaluate((table) => table.scrollLeft > 0));
 });

@@ -38,7 +38,7 @@ pub use bodies::Bodies;
 pub use faults::StartedFault;
 pub use messages::{MessageOutcome, Messages, NONE, Omissions, Role, Row, Window};
 pub use operations::{Completion, Operations, StoredOperation};
-pub use runs::{RunState, StoredRun, directories_with, names};
+pub use runs::{RunState, StoredRun, directories_with, names, newest_first};
 
 /// The maximum number of characters to show of the parser's error for a malformed `results.json`.
 const MAX_PARSE_ERROR_CHARS: usize = 300;
@@ -281,6 +281,9 @@ impl Archive {
 }
 
 fn finished_state(report: &Report) -> RunState {
+    if report.run.skipped.is_some() {
+        return RunState::Skipped;
+    }
     if report.exit_status == ExitStatus::Usage {
         return RunState::NotRun;
     }

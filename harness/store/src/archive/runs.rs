@@ -1,5 +1,6 @@
 //! Listing the runs in a store directory.
 
+use std::cmp::Reverse;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,6 +22,8 @@ pub enum RunState {
     Unknown,
     /// The run failed before any node started.
     NotRun,
+    /// The run's suite reported it as skipped, whatever its verdict.
+    Skipped,
     /// The run is in progress, in this process or another.
     InProgress,
     /// Swelkie was killed before the run finished.
@@ -31,11 +34,12 @@ pub enum RunState {
 
 impl RunState {
     /// Every state, in declaration order.
-    pub const ALL: [RunState; 7] = [
+    pub const ALL: [RunState; 8] = [
         RunState::Valid,
         RunState::Invalid,
         RunState::Unknown,
         RunState::NotRun,
+        RunState::Skipped,
         RunState::InProgress,
         RunState::Killed,
         RunState::Unreadable,
@@ -49,6 +53,7 @@ impl RunState {
             RunState::Invalid => "invalid",
             RunState::Unknown => "unknown",
             RunState::NotRun => "not-run",
+            RunState::Skipped => "skipped",
             RunState::InProgress => "in-progress",
             RunState::Killed => "killed",
             RunState::Unreadable => "unreadable",
@@ -95,7 +100,8 @@ impl StoredRun {
     }
 }
 
-/// Returns the names of the runs in a store, newest first, without opening them.
+/// Returns the names of the runs in a store without opening them. Later seconds come first, but
+/// only [`newest_first`] can order the runs that started within one second.
 ///
 /// Symbolic links (`latest`) and directories without a `results.json` (such as the output of
 /// `swelkie lab`) are skipped. A store that does not exist has no runs.
@@ -108,9 +114,38 @@ pub fn names(store: &Path) -> io::Result<Vec<String>> {
     // run.
     runs.retain(|[_, run]| run != "latest");
 
-    // Run names start with a timestamp. A suffix distinguishes runs of the same second.
-    runs.sort_by(|[_, run], [_, other]| other.cmp(run));
+    // Run names start with a timestamp, which is followed by the seed. Comparing the lengths first
+    // orders the seeds as numbers.
+    runs.sort_by(|[_, run], [_, other]| {
+        (second_of(other), other.len(), other).cmp(&(second_of(run), run.len(), run))
+    });
     Ok(runs.iter().map(|path| path.join("/")).collect())
+}
+
+/// Opens the runs of `store` that have these [`names`], newest first. Opens the runs of one second
+/// at a time, when the iterator reaches them.
+pub fn newest_first(store: &Path, names: &[String]) -> impl Iterator<Item = StoredRun> {
+    names
+        .chunk_by(|a, b| second_of(a) == second_of(b))
+        .flat_map(move |names| {
+            let mut runs: Vec<StoredRun> = names
+                .iter()
+                .map(|name| StoredRun::open(store, name))
+                .collect();
+            runs.sort_by_key(|run| {
+                let archive = run.archive.as_ref().ok();
+                Reverse(archive.and_then(|archive| archive.report.run.started_subsec_ns))
+            });
+            runs
+        })
+}
+
+/// Returns the timestamp in the name of a run, which may be preceded by its workload.
+fn second_of(name: &str) -> &str {
+    const TIMESTAMP_BYTES: usize = "2026-11-22T12-18-54".len();
+
+    let run = name.rsplit_once('/').map_or(name, |(_, run)| run);
+    run.get(..TIMESTAMP_BYTES).unwrap_or(run)
 }
 
 /// Returns the directories two levels below `store` that contain a regular file called

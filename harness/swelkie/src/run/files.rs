@@ -280,6 +280,11 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
             .map(|fault| fault.summary.clone())
             .collect(),
         started: humantime::format_rfc3339_seconds(started).to_string(),
+        started_subsec_ns: started
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .ok()
+            .map(|time| time.subsec_nanos()),
+        suite_test: harness.suite_test.clone(),
         directory: store.directory().map(ToOwned::to_owned),
         // JSON cannot hold a path that is not UTF-8.
         working_directory: std::env::current_dir()

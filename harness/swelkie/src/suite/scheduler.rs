@@ -23,6 +23,7 @@
 //! others, so that their runs cannot use up its time.
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -31,6 +32,8 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_engine::Progress;
+use swelkie_store::archive::Archive;
+use swelkie_store::store::Store;
 
 use super::cancellation::Cancellation;
 use super::queue::RunQueue;
@@ -377,6 +380,7 @@ impl Scheduler<'_> {
     ///
     /// `finished` must be in start order.
     fn finish_wave(&mut self, wave: &[usize], mut finished: Vec<RunResult>, queue: &RunQueue) {
+        let mut discarded = Vec::new();
         if self.limits.fail_fast
             && let Some(first_failed) = finished.iter().position(RunResult::failed)
         {
@@ -385,7 +389,7 @@ impl Scheduler<'_> {
             let test = &self.tests[run.test].name;
             self.stop_reason = Some(format!("an earlier run failed (`{test}`, {})", run.name()));
             // Discard later runs, because which of them had started depends on the number of jobs.
-            finished.truncate(first_failed + 1);
+            discarded = finished.split_off(first_failed + 1);
         } else {
             self.stop_reason = self.cancellation.stop_reason();
         }
@@ -405,6 +409,25 @@ impl Scheduler<'_> {
             }
             self.runs[test] = Some(runs);
         }
+
+        // What is left of `finished` belongs to the added tests that were skipped.
+        for run in discarded.iter().chain(&finished) {
+            let reason = self
+                .failed_original(run.test)
+                .or_else(|| self.stop_reason.clone());
+            if let (Some(directory), Some(reason)) = (run.directory(), reason) {
+                mark_skipped(directory, reason);
+            }
+        }
+    }
+}
+
+/// Records in the stored run in `directory` that it was skipped for this `reason`. Ignores errors,
+/// after which the run is listed with its own verdict.
+fn mark_skipped(directory: &Path, reason: String) {
+    if let Ok(mut archive) = Archive::open(directory) {
+        archive.report.run.skipped = Some(reason);
+        _ = Store::reopen(Some(archive.directory)).write_results(&archive.report);
     }
 }
 

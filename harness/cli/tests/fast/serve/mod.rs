@@ -142,7 +142,7 @@ fn lists_and_serves_saved_pages() {
         assert_harmless("/", &index);
 
         let response = server.get(&url);
-        assert_eq!(response.text(), page.render());
+        assert!(response.text().starts_with(&page.render()));
         assert_harmless(&url, &response.text());
         let policy = response.header("content-security-policy").unwrap();
         assert!(policy.starts_with("sandbox") && !policy.contains("script"));
@@ -172,7 +172,9 @@ fn pagination_lists_each_run_once() {
     loop {
         let page = server.page(&path);
         let links = page.split("href=\"/echo/").skip(1);
-        seen.extend(links.filter_map(|link| Some(link.split_once('"')?.0.to_owned())));
+        let names = links.filter_map(|link| Some(link.split_once('"')?.0.to_owned()));
+        // A row links to its run twice: by its name, and for its files.
+        seen.extend(names.step_by(2));
         let Some(next) = page.split("rel=\"next\" href=\"").nth(1) else {
             break;
         };
@@ -378,22 +380,41 @@ fn requires_access_token() {
     assert_eq!((login.status, login.header("location")), (302, Some("/")));
     let cookie = login.header("set-cookie").expect("a cookie");
     assert!(
-        cookie.ends_with("; HttpOnly; SameSite=Strict; Path=/"),
+        cookie.ends_with("; HttpOnly; SameSite=Lax; Path=/"),
         "{cookie}"
     );
     let (cookie, _) = cookie.split_once(';').expect("attributes");
     let page = get("/", &format!("Cookie: other=1; {cookie}\r\n"));
     assert_eq!(page.status, 200);
     assert!(page.text().contains(&base) && !page.text().contains(&server.token));
-    // After a cross-site navigation, browsers do not send a strict cookie on a redirect.
-    let cross_site = get(
-        &format!("/?token={}", server.token),
-        "Sec-Fetch-Site: cross-site\r\n",
-    );
-    assert_eq!(
-        (cross_site.status, cross_site.header("refresh")),
-        (200, Some("0; url=/"))
-    );
+}
+
+#[test]
+fn login_leads_to_the_wanted_page_of_this_server() {
+    let directory = temp_dir();
+    let server = Server::start(directory.path());
+    let host = server.address;
+    let token = &server.token;
+    let view = format!("http://{host}/a/b/report.html#tab=run");
+
+    for (target, wanted, location) in [
+        (format!("/a/b?from=1&token={token}"), "", "/a/b?from=1"),
+        (format!("/a/b?token={token}"), &view, "/a/b"),
+        (format!("/?token={token}"), &view, &view),
+        (format!("//a/b?token={token}"), "", "/"),
+        (format!("/?token={token}"), "http://other.example/a/b", "/"),
+    ] {
+        let login = server.send_unauthenticated(&format!(
+            "GET {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\
+             Cookie: swelkie-wanted={}\r\n\r\n",
+            form_encoded(wanted)
+        ));
+        assert_eq!(
+            login.header("location"),
+            Some(location),
+            "{target} {wanted}"
+        );
+    }
 }
 
 /// A string with which a node could try to inject markup or control characters.

@@ -1,0 +1,272 @@
+//! The start page: the suites, hunts and experiments of a store, and the table of its runs.
+//!
+//! Each row has an `id`, by which `serve.js` finds it again when it updates the page.
+
+use std::io;
+use std::path::Path;
+use std::time::SystemTime;
+
+use hyper::Uri;
+use maud::{Markup, html};
+use swelkie_protocol::text::excerpt;
+use swelkie_store::archive::{self, RunState};
+
+use super::pages::{self, MAX_TEXT_CHARS, display_path, path_url, run_url};
+use super::path::parameter;
+use super::saved::{self, SavedPage};
+use crate::listing::{Column, RunRow, format_start, state_label};
+use crate::page::{self, Page, PageKind};
+use crate::render::REPORT;
+
+const RUNS_PER_PAGE: usize = 100;
+
+/// The part of the list of runs that a URL asks for.
+#[derive(Clone, Copy)]
+pub(super) struct Query {
+    /// The verdict that the runs are filtered by, if any.
+    verdict: Option<RunState>,
+    /// The order of the runs, or `None` for newest first.
+    order: Option<Order>,
+    /// The number of matching runs on earlier pages.
+    skip: usize,
+}
+
+/// An order of the table's rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Order {
+    column: Column,
+    is_descending: bool,
+}
+
+impl Order {
+    const NEWEST_FIRST: Order = Order {
+        column: Column::Start,
+        is_descending: true,
+    };
+}
+
+impl Query {
+    /// Parses the parameters of `uri`, and ignores those that are invalid.
+    pub(super) fn parse(uri: &Uri) -> Query {
+        let verdict = parameter(uri, "verdict");
+        let sort = parameter(uri, "sort");
+        let column = Column::ALL.into_iter().find(|column| column.name() == sort);
+        let is_descending = parameter(uri, "order") == "descending";
+        Query {
+            verdict: RunState::ALL
+                .into_iter()
+                .find(|state| state.name() == verdict),
+            order: column.map(|column| Order {
+                column,
+                is_descending,
+            }),
+            skip: parameter(uri, "skip").parse().unwrap_or(0),
+        }
+    }
+
+    fn url(self) -> String {
+        let mut parameters = Vec::new();
+        if let Some(verdict) = self.verdict {
+            parameters.push(format!("verdict={}", verdict.name()));
+        }
+        if let Some(order) = self.order {
+            parameters.push(format!("sort={}", order.column.name()));
+            if order.is_descending {
+                parameters.push("order=descending".to_owned());
+            }
+        }
+        if self.skip > 0 {
+            parameters.push(format!("skip={}", self.skip));
+        }
+
+        let separator = if parameters.is_empty() { "" } else { "?" };
+        format!("/{separator}{}", parameters.join("&"))
+    }
+
+    /// Reads the runs of this page from the `names` in `store`, and the first run of the next page.
+    fn read_runs(self, store: &Path, names: &[String], now: SystemTime) -> Vec<RunRow> {
+        let matching = archive::newest_first(store, names)
+            .filter(|run| self.verdict.is_none_or(|verdict| verdict == run.state()))
+            .map(|run| RunRow::new(&run, now));
+        let Some(order) = self.order else {
+            // In this order, the runs on later pages need not be opened.
+            return matching.skip(self.skip).take(RUNS_PER_PAGE + 1).collect();
+        };
+
+        let mut runs: Vec<RunRow> = matching.collect();
+        order.column.sort(&mut runs, order.is_descending);
+        runs.into_iter()
+            .skip(self.skip)
+            .take(RUNS_PER_PAGE + 1)
+            .collect()
+    }
+}
+
+/// Renders the page of `store` that `query` asks for.
+pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<String> {
+    let names = archive::names(store)?;
+    let mut runs = query.read_runs(store, &names, now);
+    let next = (runs.len() > RUNS_PER_PAGE).then(|| Query {
+        skip: query.skip + RUNS_PER_PAGE,
+        ..query
+    });
+    runs.truncate(RUNS_PER_PAGE);
+
+    let is_start_page = query.skip == 0 && query.verdict.is_none();
+    let saved_pages = if is_start_page {
+        saved::list(store)?
+    } else {
+        Vec::new()
+    };
+
+    let run_list = html! {
+        (verdict_filters(query))
+        @if names.is_empty() {
+            p { "No runs yet. Start one with " code { "swelkie test" } "." }
+        } @else if runs.is_empty() {
+            p { "No runs match. " a href="/" { "Show all runs" } }
+        } @else {
+            div.scroll.tall { (run_table(&runs, query)) }
+        }
+        @if let Some(next) = next { p { a rel="next" href=(next.url()) { "More runs" } } }
+    };
+    let body = html! {
+        div #live {
+            @if !saved_pages.is_empty() {
+                @let table = saved_page_table(&saved_pages);
+                (page::section("pages", "Suites, hunts and experiments", table))
+            }
+            (page::section("runs", "Runs", run_list))
+        }
+    };
+    Ok(pages::render(&Page {
+        kind: PageKind::Store,
+        badge: None,
+        subject: store.to_string_lossy().into_owned(),
+        headline: "Results".to_owned(),
+        facts: Vec::new(),
+        body,
+    }))
+}
+
+fn saved_page_table(pages: &[SavedPage]) -> Markup {
+    html! {
+        div.scroll {
+            table.unwrapped {
+                thead {
+                    tr { th { "result" } th { "verdict" } th { "kind" } th { "saved (UTC)" } th { "files" } }
+                }
+                tbody { @for page in pages { (saved_page_row(page)) } }
+            }
+        }
+    }
+}
+
+fn saved_page_row(page: &SavedPage) -> Markup {
+    let entry = &page.entry;
+    let url = path_url(&page.directory);
+    let saved = humantime::format_rfc3339_seconds(page.modified).to_string();
+
+    html! {
+        tr id=(url) {
+            td.prose {
+                a href={ (url) "/" (entry.kind.file_name()) } { (excerpt(&entry.subject, MAX_TEXT_CHARS)) }
+                br;
+                span.muted { (excerpt(&entry.headline, MAX_TEXT_CHARS)) }
+            }
+            td { @if let Some(badge) = entry.badge { (badge.render()) } }
+            td { (entry.kind.label()) }
+            td { (format_start(&saved)) }
+            td { a href=(url) { (display_path(&page.directory)) } }
+        }
+    }
+}
+
+/// Renders one link per verdict, and marks the one that `query` selects.
+fn verdict_filters(query: Query) -> Markup {
+    let verdicts = [None].into_iter().chain(RunState::ALL.map(Some));
+    html! {
+        nav.filters aria-label="Verdicts" {
+            @for verdict in verdicts {
+                @let target = Query { verdict, skip: 0, ..query };
+                a href=(target.url()) aria-current=[(verdict == query.verdict).then_some("page")] {
+                    @if let Some(state) = verdict { (state_label(state)) } @else { "all" }
+                }
+            }
+        }
+    }
+}
+
+fn run_table(runs: &[RunRow], query: Query) -> Markup {
+    // Omit the age and the workload, which the start time and the run's name already show.
+    let mut columns = Column::for_runs(runs);
+    columns.retain(|column| !matches!(column, Column::Age | Column::Workload));
+
+    html! {
+        table.unwrapped {
+            thead { tr { @for &column in &columns { (heading(column, query)) } th {} } }
+            tbody {
+                @for run in runs {
+                    tr id=(run_url(run)) {
+                        @for &column in &columns { (cell(run, column)) }
+                        td { a href=(run_url(run)) { "files" } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Renders a heading as a link that sorts by its column, or reverses the order if that is the case.
+fn heading(column: Column, query: Query) -> Markup {
+    let current = query.order.unwrap_or(Order::NEWEST_FIRST);
+    let is_sorted = current.column == column;
+    let direction = if current.is_descending {
+        "descending"
+    } else {
+        "ascending"
+    };
+
+    let order = Order {
+        column,
+        is_descending: is_sorted && !current.is_descending,
+    };
+    let target = Query {
+        order: (order != Order::NEWEST_FIRST).then_some(order),
+        skip: 0,
+        ..query
+    };
+    html! {
+        th.number[column.is_numeric()] aria-sort=[is_sorted.then_some(direction)] {
+            a href={ (target.url()) "#runs" } { (column.heading()) }
+        }
+    }
+}
+
+fn cell(run: &RunRow, column: Column) -> Markup {
+    match column {
+        Column::Run => {
+            // The run's own page shows its progress, or the reason why it is unreadable.
+            let url = match run.verdict {
+                RunState::InProgress | RunState::Unreadable => run_url(run),
+                _ => format!("{}/{REPORT}", run_url(run)),
+            };
+            html! {
+                td.prose {
+                    a href=(url) { (column.cell(run)) }
+                    br;
+                    span.muted { (excerpt(&run.headline, MAX_TEXT_CHARS)) }
+                }
+            }
+        }
+        Column::Verdict => html! {
+            td {
+                @match pages::badge(run.verdict) {
+                    Some(badge) => (badge.render()),
+                    None => span.verdict.warn { (state_label(run.verdict)) },
+                }
+            }
+        },
+        _ => html! { td.number[column.is_numeric()] { (column.cell(run)) } },
+    }
+}
