@@ -57,7 +57,7 @@ async function savePicture(name, report, viewport, crop) {
 async function drawReport() {
   // This is the first run in results.md, with a latency that makes the arrows slant.
   const args = words("-w broadcast --builtin flood --sim --time-limit 20 --nemesis partition --latency 100 --seed 1");
-  const viewport = { width: 1000, height: 640 };
+  const viewport = { width: 1100, height: 660 };
   await savePicture("report.png", reportPath(runWith(args, { status: 1 })), viewport, async (page) => {
     await ready(page);
     await page.click(".cause.current .jump");
