@@ -7,35 +7,24 @@
 //! - [`programs`] takes operations from the user's client programs instead of the workload.
 //! - [`recovery`] performs the final reads after the faults have ended.
 //! - [`convergence`] detects convergence that Maelstrom would not have waited for.
-//! - [`progress`] then requires the cluster to work again, retrying as [`prober`] decides.
-//! - [`agenda`] decides what that phase asks of each member, and [`goals`] has the rules for that.
-//! - [`answers`] finds the members that have stopped answering one kind of request.
-//! - [`load`] keeps a stalled cluster busy before the progress phase gives up.
-//! - [`responsiveness`] detects whether a node that ignores clients still responds to its peers.
+//! - [`progress`] then requires the cluster to work again, and finds nodes that no longer answer.
 
-mod agenda;
-mod answers;
 mod convergence;
-mod goals;
-mod load;
 mod operations;
 mod pacer;
-mod prober;
 mod programs;
 mod progress;
 mod recovery;
-mod responsiveness;
 mod script;
 mod slots;
 mod timetable;
 
-pub use answers::{Hang, LastAnswer, StuckMember, TimedOutRequest};
 pub use convergence::LateConvergence;
 pub(crate) use operations::{Operations, ReplyOutcome};
 pub(crate) use pacer::Pacer;
 pub(crate) use programs::answer::deliver as deliver_to_program;
 pub(crate) use programs::{ClientPrograms, FinalStep};
-pub use progress::ProgressRecord;
+pub use progress::{Hang, LastAnswer, ProgressRecord, StuckMember, TimedOutRequest};
 pub(crate) use progress::{ProgressConfig, ProgressPhase};
 pub(crate) use recovery::{RecoveryPhase, has_final_reads};
 pub(crate) use script::Script;

@@ -30,9 +30,9 @@ use swelkie_protocol::{Body, ErrorCode, Rng, Time};
 use swelkie_workloads::progress::{ProbeKind, is_success};
 use swelkie_workloads::{GeneratorContext, Invocation, Workload};
 
-use super::answers::{Answers, TimedOutRequest, Timeouts};
 use super::programs::answer;
-use super::responsiveness::PeerMonitors;
+use super::progress::answers::{Answers, TimedOutRequest, Timeouts};
+use super::progress::responsiveness::PeerMonitors;
 use super::slots::{PendingOperation, Slots};
 use crate::circumstances;
 use crate::cluster::Cluster;

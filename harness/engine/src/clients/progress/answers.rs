@@ -89,7 +89,7 @@ pub struct TimedOutRequest {
 
 /// The requests that have timed out at their clients.
 #[derive(Default)]
-pub(super) struct Timeouts {
+pub(crate) struct Timeouts {
     /// The requests, by the index of their operation.
     pub requests: BTreeMap<usize, TimedOutRequest>,
     /// The operations without a reply, by client and `msg_id`.
@@ -99,14 +99,14 @@ pub(super) struct Timeouts {
 }
 
 impl Timeouts {
-    pub(super) fn on_timeout(&mut self, request: TimedOutRequest, msg_id: u64) {
+    pub(crate) fn on_timeout(&mut self, request: TimedOutRequest, msg_id: u64) {
         let operations = self.unanswered.entry((request.client, msg_id)).or_default();
         operations.push(request.operation);
         self.requests.insert(request.operation, request);
     }
 
     /// Records a reply to `client`, if it answers a request that has timed out.
-    pub(super) fn on_late_reply(&mut self, now: Time, client: Endpoint, in_reply_to: u64) {
+    pub(crate) fn on_late_reply(&mut self, now: Time, client: Endpoint, in_reply_to: u64) {
         let operations = self.unanswered.remove(&(client, in_reply_to));
         for op in operations.unwrap_or_default() {
             if let Some(request) = self.requests.get_mut(&op) {
@@ -138,7 +138,7 @@ pub(super) struct RecentAnswers {
 
 /// A view of a history that tells which requests were answered.
 #[derive(Clone, Copy)]
-pub(super) struct Answers<'a> {
+pub(crate) struct Answers<'a> {
     pub history: &'a History,
     pub timeouts: &'a Timeouts,
     pub workload: &'a dyn Workload,
@@ -365,7 +365,7 @@ impl Answers<'_> {
 
     /// Returns `true` if `node` has replied to some request after the client's timeout, and did so
     /// after the time `since`.
-    pub(super) fn has_replied_late(&self, node: usize, since: Time) -> bool {
+    pub(crate) fn has_replied_late(&self, node: usize, since: Time) -> bool {
         self.timeouts.requests.iter().any(|(&op, request)| {
             request.late_reply > Some(since) && self.history.operations[op].node == node
         })

@@ -92,11 +92,11 @@ pub(crate) struct PeerMonitors {
 
 impl PeerMonitors {
     /// Starts to monitor `node`, unless it is being monitored already.
-    pub(super) fn watch(&mut self, node: usize) {
+    pub(crate) fn watch(&mut self, node: usize) {
         self.monitors.entry(node).or_default();
     }
 
-    pub(super) fn forget(&mut self, node: usize) {
+    pub(crate) fn forget(&mut self, node: usize) {
         self.monitors.remove(&node);
     }
 
@@ -137,13 +137,13 @@ impl PeerMonitors {
     }
 
     /// Returns the time since which `node` has sent nothing, or [`Time::MAX`] if it uses sockets.
-    pub(super) fn quiet_since(&self, node: usize) -> Time {
+    pub(crate) fn quiet_since(&self, node: usize) -> Time {
         self.last_sends.get(&node).copied().unwrap_or(Time::ZERO)
     }
 
     /// Returns the monitored nodes, each with `true` if it has responded to a peer, and has not since
     /// ignored its peers for `timeout`.
-    pub(super) fn silent_nodes(&self, now: Time, timeout: Duration) -> Vec<(usize, bool)> {
+    pub(crate) fn silent_nodes(&self, now: Time, timeout: Duration) -> Vec<(usize, bool)> {
         self.monitors
             .iter()
             .map(|(&node, monitor)| (node, monitor.is_responsive(now, timeout)))

@@ -26,7 +26,7 @@ use swelkie_workloads::FinalState;
 use swelkie_workloads::progress::{self, Probe, ProbeKind, REJECTION_GRACE, is_success};
 
 use super::goals::Goal;
-use super::operations::Operations;
+use crate::clients::operations::Operations;
 use crate::cluster::Cluster;
 use crate::lifecycle::Fleet;
 

@@ -4,7 +4,7 @@
 //!
 //! [`Goal::rules`] says for each goal what it asks, how long it tries, and what happens when it
 //! succeeds or gives up. The [`agenda`](super::agenda) decides which goals a run needs, and
-//! [`progress`](super::progress) carries out their rules.
+//! [`phase`](super::phase) carries out their rules.
 
 use std::time::Duration;
 
@@ -111,7 +111,7 @@ pub(super) enum OnGiveUp {
     ReportStuck,
 }
 
-/// What happens if attempts fail while a node [has hung](super::Operations::hung_nodes).
+/// What happens if attempts fail while a node [has hung](crate::clients::Operations::hung_nodes).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OnHang {
     /// The trial goes on.

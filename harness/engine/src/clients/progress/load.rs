@@ -13,7 +13,7 @@ use rand::RngExt as _;
 use swelkie_protocol::{Rng, Seed, Time};
 use swelkie_workloads::progress::Probe;
 
-use super::operations::{Operations, ProbedKey};
+use crate::clients::operations::{Operations, ProbedKey};
 use crate::cluster::Cluster;
 use crate::config::{Config, Rate};
 use crate::context::Context;
