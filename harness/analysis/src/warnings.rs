@@ -11,7 +11,7 @@ use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::{counted, grouped, list, printable};
 use swelkie_store::report::{Report, WarningKind};
 
-use crate::check::stderr;
+use crate::check::nodes::stderr;
 
 /// Warnings, grouped across runs. Those of one kind and subject form one group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

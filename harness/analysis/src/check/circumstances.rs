@@ -9,7 +9,10 @@ use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{Requirements, damage, exits, progress, sockets, stuck};
+use super::Requirements;
+use super::nodes::{damage, exits};
+use super::progress::{no_progress, stopped_answering};
+use super::traffic::sockets;
 
 /// Returns the circumstances that the engine has reported, and those that its records show.
 pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
@@ -36,8 +39,8 @@ pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circ
     circumstances.extend(exits::circumstances(run));
     circumstances.extend(damage::circumstance(run));
     circumstances.extend(sockets::circumstances(run, requirements));
-    circumstances.extend(progress::circumstances(run));
-    circumstances.extend(stuck::circumstance(run));
+    circumstances.extend(no_progress::circumstances(run));
+    circumstances.extend(stopped_answering::circumstance(run));
     circumstances
 }
 

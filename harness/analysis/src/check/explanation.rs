@@ -9,11 +9,12 @@ use swelkie_engine::FinishedRun;
 use swelkie_store::report::Cause;
 use swelkie_workloads::FinalReads;
 
+use super::nodes::{damage, membership, stderr, takedowns};
 use super::observations::Observations;
+use super::progress::{hangs, rounds};
 use super::ruling::Ruling;
-use super::{JournalAnalysis, OwnChecks};
-use super::{damage, external, headline, membership, missing, rounds, stalls, stderr};
-use super::{takedowns, termination, violations};
+use super::traffic::violations;
+use super::{JournalAnalysis, OwnChecks, external, headline, missing, termination};
 use crate::causes::{Records, find_causes, split_placeholders};
 
 /// The result of [`explain`].
@@ -121,8 +122,7 @@ fn list_hangs_before_losses(anomalies: &mut [Anomaly]) {
         return;
     };
     // The first anomaly must remain one that determines the validity.
-    anomalies[first_loss..]
-        .sort_by_key(|anomaly| (anomaly.inconclusive, !stalls::is_hang(anomaly)));
+    anomalies[first_loss..].sort_by_key(|anomaly| (anomaly.inconclusive, !hangs::is_hang(anomaly)));
 }
 
 /// Returns an anomaly with what the records of its node show, and with its excuse.
@@ -135,7 +135,7 @@ fn describe(
     let mut anomaly = assessment.anomaly.clone();
     if let Some(node) = anomaly.node {
         anomaly.node_name = Some(run.nodes[node].to_string());
-        if stalls::is_unanswering_node(&anomaly) {
+        if hangs::is_unanswering_node(&anomaly) {
             add_stall_evidence(run, journal, node, &mut anomaly);
         }
     }
@@ -178,7 +178,7 @@ fn add_stall_evidence(
     node: usize,
     anomaly: &mut Anomaly,
 ) {
-    if let Some(faults) = stalls::describe_faults(anomaly, node, run) {
+    if let Some(faults) = hangs::describe_faults(anomaly, node, run) {
         let _ = write!(anomaly.text, ". {faults}");
     }
     if let Some(Some(panic)) = journal.panics.get(node) {
@@ -186,12 +186,12 @@ fn add_stall_evidence(
         stderr::append(&mut anomaly.text, heading, &panic.excerpt);
         anomaly.crash = panic.crash.clone().map(Box::new);
     }
-    if !stalls::is_hang(anomaly) {
+    if !hangs::is_hang(anomaly) {
         return;
     }
 
     if let Some(input) = journal.unread_input.get(&node)
-        && let Some(lines) = stalls::describe_unread_input(anomaly, input, run.milestones.end)
+        && let Some(lines) = hangs::describe_unread_input(anomaly, input, run.milestones.end)
     {
         let _ = write!(anomaly.text, "\n{lines}");
     }

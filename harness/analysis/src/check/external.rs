@@ -16,7 +16,7 @@ use swelkie_protocol::text::{excerpt, log_line, strip_colors};
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 
-use super::stderr;
+use super::nodes::stderr;
 
 /// The exit statuses of a checker.
 const VALID: Exit = Exit::Code(0);

@@ -8,7 +8,7 @@ use swelkie_checkers::{Metric, Metrics, Phase};
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
-use super::{majorities, progress};
+use super::progress::{majorities, no_progress};
 
 /// The name of the metric for the time that the nodes took to catch up after the faults.
 pub(super) const RECOVERY_TIME: &str = "time.recovery";
@@ -145,7 +145,7 @@ fn set_times(run: &FinishedRun, metrics: &mut Metrics) {
     if let Some(time) = majorities::longest_outage(run) {
         metrics.set("time.longest-outage", Metric::Duration(time));
     }
-    if let Some(time) = progress::time_to_first_success(run) {
+    if let Some(time) = no_progress::time_to_first_success(run) {
         metrics.set("time.first-success", Metric::Duration(time));
     }
 }

@@ -14,11 +14,14 @@ use swelkie_checkers::{
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_protocol::Time;
 
+use super::nodes::exits;
+use super::progress::unanswered::{self, Ignored};
 use super::ruling::Gaps;
-use super::unanswered::{self, Ignored};
-use super::{JournalAnalysis, OwnChecks, Requirements};
-use super::{circumstances, exits, external, limits, metrics, termination, unfired};
-use super::{violations, workload};
+use super::traffic::violations;
+use super::{
+    JournalAnalysis, OwnChecks, Requirements, circumstances, external, limits, metrics,
+    termination, unfired, workload,
+};
 
 /// Everything that the checkers, the engine and the user's programs have found in a run.
 pub(super) struct Observations {

@@ -5,7 +5,8 @@ use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun};
 
 use super::headline::count_by_kind;
-use super::{stderr, storm};
+use super::nodes::stderr;
+use super::traffic::storm;
 
 /// Returns the verdict on the reason why the run ended.
 pub(super) fn check(run: &FinishedRun) -> Verdict {

@@ -16,7 +16,7 @@ pub(super) fn check(run: &FinishedRun) -> Vec<Anomaly> {
         }
         anomalies.push(Anomaly::new(AnomalyKind::FaultNeverFired, text));
     }
-    anomalies.extend(super::rounds::omission(run));
+    anomalies.extend(super::progress::rounds::omission(run));
     anomalies
 }
 

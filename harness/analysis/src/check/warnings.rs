@@ -16,7 +16,8 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::{FinalState, Independence};
 
-use super::{MISSING_TIMER, Requirements, majorities};
+use super::progress::majorities;
+use super::{MISSING_TIMER, Requirements};
 
 /// The maximum number of stalls of the harness that are listed.
 const MAX_STALLS: usize = 3;

@@ -13,7 +13,8 @@ use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_workloads::progress::is_success;
 use swelkie_workloads::progress::with_revealed;
 
-use super::{Requirements, circumstances, progress, stuck};
+use super::progress::{no_progress, stopped_answering};
+use super::{Requirements, circumstances};
 
 /// The result of [`check`].
 pub(super) struct WorkloadCheck {
@@ -46,12 +47,12 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 
     let mut verdict = checked.merge(counted);
     suggest_no_cas(run, &mut verdict);
-    if let Some(anomaly) = stuck::check(run, &verdict) {
+    if let Some(anomaly) = stopped_answering::check(run, &verdict) {
         verdict.add_anomaly(Validity::Invalid, anomaly);
     }
-    for stall in progress::check(run)
+    for stall in no_progress::check(run)
         .into_iter()
-        .chain(progress::check_majority(run))
+        .chain(no_progress::check_majority(run))
     {
         verdict.add_anomaly(Validity::Invalid, stall);
     }

@@ -8,7 +8,8 @@ use swelkie_engine::FinishedRun;
 use swelkie_store::report::WorkloadVerdict;
 use swelkie_workloads::FinalState;
 
-use super::{stalls, workload};
+use super::progress::hangs;
+use super::workload;
 
 /// Returns the verdict that follows from the `assessments` of the checker's own anomalies.
 pub(super) fn derive(run: &FinishedRun, assessments: &[Assessment]) -> WorkloadVerdict {
@@ -40,7 +41,7 @@ fn implied_validity(run: &FinishedRun, assessment: &Assessment) -> Option<Validi
     }
 
     // A node that does not answer matters here only if its final state is then unknown.
-    if stalls::is_unanswering_node(assessment.anomaly) {
+    if hangs::is_unanswering_node(assessment.anomaly) {
         let needs_final_reads = run.workload.properties().final_state == Some(FinalState::PerNode);
         return needs_final_reads.then_some(Validity::Unknown);
     }

@@ -10,7 +10,7 @@ use swelkie_engine::{ClosedPort, Destination, DropReason, FailedAttempt, Finishe
 use swelkie_protocol::text::{list, short};
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{Requirements, final_state};
+use crate::check::{Requirements, final_state};
 
 /// The maximum number of nodes or addresses in a list.
 const MAX_LISTED: usize = 3;
@@ -31,7 +31,7 @@ const LOOKUP_ERRORS: [&str; 9] = [
 const BIND_ERRORS: [&str; 3] = ["address already in use", "address in use", "eaddrinuse"];
 
 /// Returns the warnings about the use of sockets in a run with this final `verdict`.
-pub(super) fn warnings(
+pub(crate) fn warnings(
     run: &FinishedRun,
     requirements: &Requirements,
     verdict: &Verdict,
@@ -63,7 +63,7 @@ pub(super) fn warnings(
 /// Returns advice to use `--sim` for a failed node with real sockets, if its `stderr` mentions an
 /// error that comes from running all nodes on one host. The advice does not claim that the error
 /// was fatal.
-pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
+pub(crate) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
     let stderr = stderr.to_lowercase();
     if LOOKUP_ERRORS.iter().any(|error| stderr.contains(error)) {
         Some(
@@ -83,7 +83,7 @@ pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
 /// Returns a circumstance (a fact that may excuse an anomaly) for each process that could not reach
 /// an address. Returns none if any fault had an effect. A node that works until a fault strikes has
 /// shown that it does not need the address.
-pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
+pub(crate) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
     // Check the dropped messages too, because a loss rate that lasts for the whole run has no fault
     // record.
     let had_faults = run.faults.iter().any(|fault| fault.affected > 0)

@@ -7,7 +7,7 @@ use swelkie_protocol::text::counted;
 use swelkie_store::report::{Warning, WarningKind};
 
 /// Returns one warning for each reason why messages were not delivered, unless the run is valid.
-pub(super) fn warnings(run: &FinishedRun, validity: Validity) -> Vec<Warning> {
+pub(crate) fn warnings(run: &FinishedRun, validity: Validity) -> Vec<Warning> {
     if validity == Validity::Valid {
         return Vec::new();
     }

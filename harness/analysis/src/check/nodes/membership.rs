@@ -13,7 +13,7 @@ use crate::propagation::is_missing_value;
 const MAX_LISTED: usize = 5;
 
 /// Returns a sentence that lists the confirmed changes, if `anomaly` is about a missing value.
-pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+pub(crate) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
     if !is_missing_value(anomaly) {
         return None;
     }
@@ -38,7 +38,7 @@ pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<S
 }
 
 /// Returns the warnings about nodes that joined or left.
-pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
+pub(crate) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
     [
         unused_spares(run),
         uncertain_nodes(run),

@@ -23,7 +23,7 @@ use swelkie_protocol::text::{counted, excerpt, list, short};
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
-use super::outages;
+use super::earlier_outages;
 use crate::faults::escape;
 
 /// The maximum number of faults, nodes or errors that the evidence lists.
@@ -32,14 +32,14 @@ const MAX_LISTED: usize = 5;
 const MIN_HANG: Duration = Duration::from_millis(100);
 
 /// Returns the `no-progress` anomaly, if the progress phase of `run` failed.
-pub(super) fn check(run: &FinishedRun) -> Option<Anomaly> {
+pub(crate) fn check(run: &FinishedRun) -> Option<Anomaly> {
     let stall = Stall::new(run, run.progress.as_ref()?)?;
     let healed = run.milestones.healed.unwrap_or(stall.record.start);
     Some(stall.anomaly(AnomalyKind::NoProgress, "no fault was injected", healed))
 }
 
 /// Returns the `unavailable` anomaly, if the majority phase of `run` failed.
-pub(super) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
+pub(crate) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
     let faults = run.faults.iter();
     let (round, fault) = run
         .majority
@@ -67,7 +67,7 @@ pub(super) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
 
 /// Returns the circumstances (facts that may excuse a stall) that the history shows for the phases
 /// that failed.
-pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
+pub(crate) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
     let rounds = run.majority.iter().flat_map(|record| &record.rounds);
     rounds
         .map(|round| &round.progress)
@@ -78,7 +78,7 @@ pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
 }
 
 /// Returns `true` if `run` had a progress phase, and no node replied to any of its requests.
-pub(super) fn was_unanswered(run: &FinishedRun) -> bool {
+pub(crate) fn was_unanswered(run: &FinishedRun) -> bool {
     run.progress.as_ref().is_some_and(was_silent)
 }
 
@@ -96,7 +96,7 @@ fn was_silent(record: &ProgressRecord) -> bool {
 /// Returns the time from the final heal until the first success of an operation invoked since. If
 /// the cluster was ready before the first such operation was invoked, as with `--recovery-fixed`,
 /// that idle time does not count.
-pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
+pub(crate) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
     let healed = run.milestones.healed?.nanos();
     let settled = run.milestones.settled?.nanos();
 
@@ -430,7 +430,8 @@ impl<'a> Stall<'a> {
         }
 
         let requests: Vec<&Operation> = self.requests.iter().map(|&(_, request)| request).collect();
-        if let Some(outage) = outages::long_earlier_outage(self.run, self.record, &requests) {
+        if let Some(outage) = earlier_outages::long_earlier_outage(self.run, self.record, &requests)
+        {
             let text = format!(
                 "the cluster had recovered from an earlier outage, from {} to {}, and no fault \
                  was active for {} of it",

@@ -46,7 +46,7 @@ struct Window {
 
 /// Returns the length of the longest outage, or `None` if the main phase had no requests, the
 /// membership was not fixed, or no majority was ever untouched by faults.
-pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
+pub(crate) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
     requests(run).next()?;
     if !run.membership.is_fixed() {
         return None;
@@ -61,7 +61,7 @@ pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
 }
 
 /// Warns about the longest outage that exceeds the recovery timeout although clients kept trying.
-pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
+pub(crate) fn warning(run: &FinishedRun) -> Option<Warning> {
     // Warn only for linearizable workloads, because others need not use quorums. Do not warn on a
     // lossy network, where a majority may never be properly connected.
     let mut circumstances = run.circumstances.iter();

@@ -14,7 +14,7 @@ use swelkie_store::report::{Warning, WarningKind};
 const MAX_QUOTED_MESSAGE: usize = 120;
 
 /// Returns the anomaly for a storm that ended the run.
-pub(super) fn anomaly(run: &FinishedRun, evidence: &StormEvidence) -> Anomaly {
+pub(crate) fn anomaly(run: &FinishedRun, evidence: &StormEvidence) -> Anomaly {
     let text = format!("{}. Let your node {REMEDY}", describe(run, evidence));
     let mut anomaly = Anomaly::new(AnomalyKind::MessageStorm, text);
     anomaly.value = repeated_value(&evidence.body, &run.history);
@@ -24,7 +24,7 @@ pub(super) fn anomaly(run: &FinishedRun, evidence: &StormEvidence) -> Anomaly {
 }
 
 /// Returns a warning if the nodes may have sent far more messages than they meant to.
-pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
+pub(crate) fn warning(run: &FinishedRun) -> Option<Warning> {
     // A storm that ended the run has its own anomaly.
     if matches!(run.end_reason, EndReason::Storm(_)) {
         return None;

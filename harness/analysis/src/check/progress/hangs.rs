@@ -12,7 +12,7 @@ use swelkie_protocol::text::counted;
 use crate::faults::format_faults;
 
 /// Returns `true` for the kinds of anomaly that report a node that does not answer.
-pub(super) fn is_unanswering_node(anomaly: &Anomaly) -> bool {
+pub(crate) fn is_unanswering_node(anomaly: &Anomaly) -> bool {
     matches!(
         anomaly.kind,
         AnomalyKind::Unresponsive
@@ -34,7 +34,7 @@ pub fn is_hang(anomaly: &Anomaly) -> bool {
 /// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
 /// of `anomaly`, or else about the nearest fault. Returns `None` if no fault has started, or
 /// if the node only left requests unanswered that never succeeded, with or without faults.
-pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun) -> Option<String> {
+pub(crate) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun) -> Option<String> {
     let history = &run.history;
     if anomaly.kind == AnomalyKind::Unresponsive
         && liveness::ignored_request(history, node).is_some()
@@ -85,7 +85,7 @@ pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun)
 /// Returns a sentence saying that the node of `anomaly` stopped reading its `input`. Returns `None`
 /// if the input was unread for less than half of the time from the anomaly to the `end` of the run,
 /// because the node may then only be slow, or the input may be recent.
-pub(super) fn describe_unread_input(
+pub(crate) fn describe_unread_input(
     anomaly: &Anomaly,
     input: &UnreadInput,
     end: Time,

@@ -7,9 +7,11 @@ use swelkie_checkers::{Anomaly, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::{Cause, Reason, ViolationReport};
 
-use super::observations::Observations;
-use super::{Requirements, circumstances, exits, last_message, sockets, stderr};
+use super::sockets;
 use crate::causes::discarded_reply;
+use crate::check::nodes::{exits, last_message, stderr};
+use crate::check::observations::Observations;
+use crate::check::{Requirements, circumstances};
 
 /// The protocol violations that make a run invalid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +36,7 @@ impl Strictness {
 }
 
 /// Returns the verdict on protocol violations.
-pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
+pub(crate) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
     // List the crashes in the order in which they happened, because one may have led to the next.
     let mut violations: Vec<&Violation> = run.violations.iter().collect();
     violations.sort_by_cached_key(|violation| (violation.kind, find_exit(run, violation)));
@@ -97,7 +99,7 @@ fn listed<'a>(
 
 /// Returns `true` if some nodes lag behind the others, and each of them already has a listed
 /// `NotServing` violation.
-pub(super) fn blames_all_lagging_nodes(run: &FinishedRun, circumstances: &[Circumstance]) -> bool {
+pub(crate) fn blames_all_lagging_nodes(run: &FinishedRun, circumstances: &[Circumstance]) -> bool {
     let is_blamed = |node| {
         let mut violations = listed(run, circumstances);
         violations.any(|each| each.kind == ViolationKind::NotServing && each.node == node)
@@ -139,7 +141,7 @@ fn describe(violation: &Violation) -> String {
 }
 
 /// Returns the violations that did not end their node.
-pub(super) fn non_fatal(
+pub(crate) fn non_fatal(
     run: &FinishedRun,
     observed: &Observations,
     causes: &[Cause],
@@ -169,7 +171,7 @@ pub(super) fn non_fatal(
             stderr_tail: violation.stderr_tail.clone(),
             context: context(run, violation),
             quoted: violation.is_quoted || quoted.contains(&violation.kind),
-            fails_in_maelstrom: super::suits_maelstrom(run)
+            fails_in_maelstrom: crate::check::suits_maelstrom(run)
                 && ViolationKind::REJECTED_BY_MAELSTROM.contains(&violation.kind),
         })
         .collect()

@@ -12,7 +12,7 @@ use swelkie_protocol::units::timestamp;
 ///
 /// A member that answers nothing at all is left to the workload's `verdict`, if that already calls
 /// it unresponsive.
-pub(super) fn check(run: &FinishedRun, verdict: &Verdict) -> Option<Anomaly> {
+pub(crate) fn check(run: &FinishedRun, verdict: &Verdict) -> Option<Anomaly> {
     let stuck = run.stuck_member()?;
     let is_unresponsive = verdict.anomalies.iter().any(|anomaly| {
         anomaly.kind == AnomalyKind::Unresponsive
@@ -35,7 +35,7 @@ pub(super) fn check(run: &FinishedRun, verdict: &Verdict) -> Option<Anomaly> {
 /// Returns a circumstance that may excuse the `stopped-answering` anomaly of a live run: if a fault
 /// was active while the member's first unanswered request was waiting, the member may only be
 /// backing off before a retry.
-pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
+pub(crate) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     let stuck = run.stuck_member()?;
     let mut circumstances = run.circumstances.iter();
     let live = circumstances.find(|each| each.kind == CircumstanceKind::Live)?;

@@ -11,7 +11,7 @@ use swelkie_protocol::text::{list, log_line, short};
 use swelkie_store::report::{Cause, Warning, WarningKind};
 use swelkie_workloads::Invocation;
 
-use super::final_state;
+use crate::check::final_state;
 
 /// The maximum number of damaged places in a list.
 const MAX_LISTED: usize = 3;
@@ -24,7 +24,7 @@ const MAX_LINE: usize = 300;
 ///
 /// To decide this, the workload's checker is run again on an edited history, which does not require
 /// the other nodes to have that data.
-pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
+pub(crate) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     let lost: BTreeSet<usize> = run.write_offs.iter().map(|each| each.node).collect();
     if lost.is_empty() {
         return None;
@@ -96,7 +96,7 @@ fn has_converged(run: &FinishedRun, history: &History) -> bool {
 }
 
 /// Adds the damage to the evidence for the cause that represents an invalid run.
-pub(super) fn annotate(run: &FinishedRun, verdict: &mut Verdict, causes: &mut [Cause]) {
+pub(crate) fn annotate(run: &FinishedRun, verdict: &mut Verdict, causes: &mut [Cause]) {
     let mut clauses = Vec::new();
     for fault in &run.faults {
         if let Some(time) = fault.start {
@@ -128,7 +128,7 @@ pub(super) fn annotate(run: &FinishedRun, verdict: &mut Verdict, causes: &mut [C
 }
 
 /// Returns a warning for each node that was written off, or one if no fault found anything to damage.
-pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
+pub(crate) fn warnings(run: &FinishedRun) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for write_off in &run.write_offs {
         let mut text = format!(

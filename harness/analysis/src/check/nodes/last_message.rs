@@ -12,7 +12,7 @@ use swelkie_protocol::text::{excerpt, short};
 const MAX_QUOTED_MESSAGE: usize = 80;
 
 /// Says when `node` logged the `death` of a thread, and quotes the last message before that.
-pub(super) fn describe_thread_death(run: &FinishedRun, node: usize, death: &ThreadDeath) -> String {
+pub(crate) fn describe_thread_death(run: &FinishedRun, node: usize, death: &ThreadDeath) -> String {
     let mut text = format!("{} logged an error at {}", run.nodes[node], death.time);
     // Name the place of the error, because the node's stderr may show several errors.
     if let Some(Crash::Location { error, file, line }) = &death.report.crash {
@@ -32,7 +32,7 @@ pub(super) fn describe_thread_death(run: &FinishedRun, node: usize, death: &Thre
 ///
 /// The text does not blame the message. A timer may have caused the failure, and the node may not
 /// have read the message yet.
-pub(super) fn describe(run: &FinishedRun, message: &DeliveredMessage, moment: &str) -> String {
+pub(crate) fn describe(run: &FinishedRun, message: &DeliveredMessage, moment: &str) -> String {
     // Name the type, because many JSON libraries put it at the end, where the quotation is cut.
     let verb_phrase = match message.body.header() {
         Ok(header) if !header.kind.is_empty() => format!("was `{}`", short(&*header.kind)),

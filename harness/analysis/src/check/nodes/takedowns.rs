@@ -7,14 +7,14 @@ use swelkie_engine::{FinishedRun, ViolationKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{list, short};
 
-use super::stalls;
+use crate::check::progress::hangs;
 use crate::faults::list_nearest;
 
 /// The maximum number of nodes or undone changes in a list.
 const MAX_LISTED: usize = 3;
 
 /// Returns a sentence about the crash of the node that was known to have a lost value, if it crashed.
-pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+pub(crate) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
     if anomaly.kind != AnomalyKind::Lost {
         return None;
     }
@@ -32,9 +32,9 @@ pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<Str
 
 /// Returns a sentence about the faults that took nodes down between the operations of `anomaly`, if
 /// there are any.
-pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+pub(crate) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
     let lists_its_faults =
-        stalls::is_unanswering_node(anomaly) || anomaly.kind == AnomalyKind::NoProgress;
+        hangs::is_unanswering_node(anomaly) || anomaly.kind == AnomalyKind::NoProgress;
     if lists_its_faults || anomaly.inconclusive {
         return None;
     }

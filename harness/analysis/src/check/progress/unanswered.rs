@@ -39,7 +39,7 @@ const MAX_QUOTED_REQUEST: usize = 120;
 const MAX_LISTED: usize = 5;
 
 /// The requests of one type that one node never answered.
-pub(super) struct Ignored {
+pub(crate) struct Ignored {
     node: usize,
     /// The type of the requests, such as `send`.
     kind: &'static str,
@@ -97,7 +97,7 @@ impl Request<'_> {
 }
 
 /// Returns the ignored requests of each node and type, in that order.
-pub(super) fn find(run: &FinishedRun) -> Vec<Ignored> {
+pub(crate) fn find(run: &FinishedRun) -> Vec<Ignored> {
     // In a run that was cut short, the replies may have been about to come.
     if run.end_reason != EndReason::Complete || run.timed_out.is_empty() {
         return Vec::new();
@@ -398,7 +398,7 @@ fn describe_rejected(run: &FinishedRun, rejected: &Rejected) -> String {
 }
 
 /// Sets the metric [`NEVER_ANSWERING`] of `verdict`, with an example unless it is 0.
-pub(super) fn set_metric(run: &FinishedRun, found: &[Ignored], verdict: &mut Verdict) {
+pub(crate) fn set_metric(run: &FinishedRun, found: &[Ignored], verdict: &mut Verdict) {
     let mut examples: BTreeMap<usize, String> = BTreeMap::new();
     for ignored in found.iter().filter(|each| each.is_never_answering()) {
         examples
@@ -423,7 +423,7 @@ pub(super) fn set_metric(run: &FinishedRun, found: &[Ignored], verdict: &mut Ver
 }
 
 /// Returns the warning about the ignored requests that `verdict` does not report as an anomaly.
-pub(super) fn warning(run: &FinishedRun, found: &[Ignored], verdict: &Verdict) -> Option<Warning> {
+pub(crate) fn warning(run: &FinishedRun, found: &[Ignored], verdict: &Verdict) -> Option<Warning> {
     let mut cases: Vec<&Ignored> = found
         .iter()
         .filter(|each| !each.may_have_lacked_leader)

@@ -16,6 +16,6 @@ pub(crate) fn append(text: &mut String, heading: &str, output: &str) {
 }
 
 /// Appends the end of a process's stderr, if there is any, to the sentence `text`.
-pub(super) fn append_tail(text: &mut String, tail: &str) {
+pub(crate) fn append_tail(text: &mut String, tail: &str) {
     append(text, ". Its stderr ends with:", tail.trim());
 }

@@ -13,7 +13,7 @@ use swelkie_store::report::{Warning, WarningKind};
 use super::{last_message, stderr};
 
 /// Returns the anomaly `crashed` for an `exit`. `description` is a sentence without a final period.
-pub(super) fn anomaly(run: &FinishedRun, exit: &NodeExit, description: &str) -> Anomaly {
+pub(crate) fn anomaly(run: &FinishedRun, exit: &NodeExit, description: &str) -> Anomaly {
     // Start with the death of a thread. If `main` passes its input to a worker that has died, the
     // process exits only at the next message, which has nothing to do with the bug. Quote that
     // message too, because the two failures may be unrelated.
@@ -79,7 +79,7 @@ fn series(run: &FinishedRun) -> impl Iterator<Item = Series<'_>> {
 
 /// Returns an anomaly for each series of exits. A later stage decides whether the circumstance of
 /// the exits, such as the removal of their node, excuses the anomaly.
-pub(super) fn check(run: &FinishedRun) -> Verdict {
+pub(crate) fn check(run: &FinishedRun) -> Verdict {
     let mut verdict = Verdict::valid();
     for Series { first, count, .. } in series(run) {
         let mut text = format!("{} {}", run.nodes[first.node], first.report.status);
@@ -98,7 +98,7 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
 }
 
 /// Returns, for each anomaly of [`check`], the circumstance that may excuse it.
-pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumstance> {
+pub(crate) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumstance> {
     series(run).map(|series| {
         let text = match series.circumstance {
             CircumstanceKind::Corrupted => "it was corrupted",
@@ -114,7 +114,7 @@ pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumsta
 
 /// Warns about the servers that exited while they were joining the cluster, and about the nodes
 /// that died of an uncaught error while they were leaving it.
-pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
+pub(crate) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
     let join = warning(run, "while it joined, and was restarted", |exit| {
         exit.excuse == Some(CircumstanceKind::Joining)
     });

@@ -12,7 +12,7 @@ use swelkie_protocol::text::{counted, list};
 const MAX_LISTED: usize = 5;
 
 /// Returns an anomaly if the phase could not impair a minority that it should have.
-pub(super) fn omission(run: &FinishedRun) -> Option<Anomaly> {
+pub(crate) fn omission(run: &FinishedRun) -> Option<Anomaly> {
     let record = run.majority.as_ref()?;
     let reason = match record.obstacle? {
         MajorityObstacle::UncertainMember(node) => format!(
@@ -38,7 +38,7 @@ pub(super) fn omission(run: &FinishedRun) -> Option<Anomaly> {
 }
 
 /// Returns a clause for the headline of a valid run, if it had a majority phase.
-pub(super) fn describe(run: &FinishedRun) -> Option<String> {
+pub(crate) fn describe(run: &FinishedRun) -> Option<String> {
     let rounds = &run.majority.as_ref()?.rounds;
     let impaired: BTreeSet<usize> = rounds
         .iter()
