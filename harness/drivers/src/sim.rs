@@ -24,7 +24,9 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::time::Duration;
 
-use swelkie_engine::{Engine, Exit, IncarnationId, Input, Output, ProcessId, ProcessInput};
+use swelkie_engine::{
+    Engine, Exit, IncarnationId, Input, Observation, Output, ProcessId, ProcessInput,
+};
 use swelkie_nodes::{Clocks, Effect, Host, Node, Panic, Timer, catch_panic};
 use swelkie_protocol::{Message, NodeId, Seed, Time};
 
@@ -185,8 +187,8 @@ impl<'a> Simulation<'a> {
     fn report_stored_data(&mut self, now: Time) {
         for (node, state) in self.nodes.iter().enumerate() {
             if !state.store.is_empty() {
-                self.engine
-                    .handle(now, state.input(node, ProcessInput::DataStored));
+                let input = Input::Observation(state.id(node), Observation::DataStored);
+                self.engine.handle(now, input);
             }
         }
     }

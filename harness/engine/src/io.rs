@@ -20,6 +20,8 @@ pub enum Input {
     /// Something happened to a process. If the process has been restarted since, the engine ignores
     /// most such events.
     Process(IncarnationId, ProcessInput),
+    /// The driver has observed something about a process that is to be recorded.
+    Observation(IncarnationId, Observation),
     /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
     /// An [`Output::Inspect`] has been executed.
@@ -54,8 +56,8 @@ pub enum Input {
     },
 }
 
-/// An event of one *incarnation* of a process, which lasts from a start to the next exit. Lines
-/// have no newline, and need not be valid UTF-8.
+/// An event that drives the run. It belongs to one *incarnation* of a process, which lasts from a
+/// start to the next exit. Lines have no newline, and need not be valid UTF-8.
 #[derive(Clone, Debug)]
 pub enum ProcessInput {
     /// The process was started.
@@ -82,25 +84,6 @@ pub enum ProcessInput {
         /// Number of bytes written so far.
         len: u64,
     },
-    /// The process wrote a line to stderr. See [`Engine::needs_all_logs`](crate::Engine::needs_all_logs)
-    /// for the lines to report.
-    Log {
-        /// The line without its newline.
-        line: Bytes,
-        /// `true` if the process began the line before
-        /// [`Engine::begin_shutdown`](crate::Engine::begin_shutdown), and completed it afterward.
-        spans_shutdown: bool,
-    },
-    /// The process wrote a line to the file named by `ANTITHESIS_SDK_LOCAL_OUTPUT`.
-    AntithesisRecord(Bytes),
-    /// The driver discarded output that may have contained assertions, so the run cannot be valid.
-    /// The text is a verb phrase whose subject is the process.
-    AssertionsLost(String),
-    /// The language runtime has reported that a thread or a task died. Only the first death in each
-    /// incarnation is passed on. The driver repeats this input as more of the report arrives.
-    ThreadDied(Box<LoggedPanic>),
-    /// Go's race detector has reported a data race.
-    DataRace(Box<DataRace>),
     /// The process closed its stdout but is still running.
     StdoutClosed,
     /// The process closed its stdin but is still running. Further messages to it are lost.
@@ -129,8 +112,6 @@ pub enum ProcessInput {
         /// for the directory itself.
         file: String,
     },
-    /// A simulated program has changed or synced its data directory. The call is only recorded.
-    DiskCall(DiskCall),
     /// A disk call has failed because of an [`Output::FailDiskCall`]. The program has not seen the
     /// error yet.
     DiskCallFailed {
@@ -156,11 +137,6 @@ pub enum ProcessInput {
         /// The damage, or the reason why there is none.
         result: Result<Damage, Intact>,
     },
-    /// A simulated process has stored data that would survive a restart. The driver checks all
-    /// processes for such data whenever one of them restarts, and again after the run has finished.
-    DataStored,
-    /// A simulated process has spent most of the run so far in a busy-wait. This is only displayed.
-    BusyWaiting,
     /// The process is doing something that would never terminate, which ends the run. The text is a
     /// verb phrase whose subject is the process.
     Runaway(String),
@@ -177,6 +153,41 @@ pub enum ProcessInput {
         /// `true` if the simulator has made the process slower than it would be natively.
         is_throttled: bool,
     },
+}
+
+/// A fact about an incarnation that the engine records, even if the process has been restarted
+/// since or the run has finished.
+///
+/// An observation does not advance the run, because it must not change the order of events. The
+/// exception is a log line while the schedule has a fault that log lines can trigger.
+#[derive(Clone, Debug)]
+pub enum Observation {
+    /// The process wrote a line to stderr. See [`Engine::needs_all_logs`](crate::Engine::needs_all_logs)
+    /// for the lines to report.
+    Log {
+        /// The line without its newline.
+        line: Bytes,
+        /// `true` if the process began the line before
+        /// [`Engine::begin_shutdown`](crate::Engine::begin_shutdown), and completed it afterward.
+        spans_shutdown: bool,
+    },
+    /// The process wrote a line to the file named by `ANTITHESIS_SDK_LOCAL_OUTPUT`.
+    AntithesisRecord(Bytes),
+    /// The driver discarded output that may have contained assertions, so the run cannot be valid.
+    /// The text is a verb phrase whose subject is the process.
+    AssertionsLost(String),
+    /// The language runtime has reported that a thread or a task died. Only the first death in each
+    /// incarnation is passed on. The driver repeats this input as more of the report arrives.
+    ThreadDied(Box<LoggedPanic>),
+    /// Go's race detector has reported a data race.
+    DataRace(Box<DataRace>),
+    /// A simulated program has changed or synced its data directory.
+    DiskCall(DiskCall),
+    /// A simulated process has stored data that would survive a restart. The driver checks all
+    /// processes for such data whenever one of them restarts, and again after the run has finished.
+    DataStored,
+    /// A simulated process has spent most of the run so far in a busy-wait. This is only displayed.
+    BusyWaiting,
 }
 
 /// What a driver knows about the exit of a process.

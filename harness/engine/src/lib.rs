@@ -149,7 +149,7 @@ pub use config::{
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
 pub use heavy_traffic::{BusyLink, HeavyTraffic};
-pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
+pub use io::{Exit, ExitReport, Input, Observation, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
 pub use lifecycle::{
     Breakdown, DeliveredMessage, Membership, NodeExit, ThreadDeath, WriteOff, listed_actions,

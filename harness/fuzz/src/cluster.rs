@@ -12,7 +12,8 @@ use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_engine::{
     Config, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
-    JournalConfig, NetworkConfig, Output, ProcessId, ProcessInput, Rate, Recovery, services,
+    JournalConfig, NetworkConfig, Observation, Output, ProcessId, ProcessInput, Rate, Recovery,
+    services,
 };
 use swelkie_faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
@@ -258,16 +259,21 @@ impl Processes {
     /// Queues the actions of a process, up to and including its exit.
     fn perform(&mut self, id: IncarnationId, actions: Vec<NodeAction>) {
         for action in actions {
-            let event = match action {
-                NodeAction::Stdout(line) => ProcessInput::Line(line),
-                NodeAction::Stderr(line) => ProcessInput::Log {
-                    line,
-                    spans_shutdown: false,
-                },
-                NodeAction::Antithesis(line) => ProcessInput::AntithesisRecord(line),
+            let input = match action {
+                NodeAction::Stdout(line) => Input::Process(id, ProcessInput::Line(line)),
+                NodeAction::Stderr(line) => Input::Observation(
+                    id,
+                    Observation::Log {
+                        line,
+                        spans_shutdown: false,
+                    },
+                ),
+                NodeAction::Antithesis(line) => {
+                    Input::Observation(id, Observation::AntithesisRecord(line))
+                }
                 NodeAction::Exit => return self.exit(id.process, Exit::Code(0)),
             };
-            self.inputs.push_back(Input::Process(id, event));
+            self.inputs.push_back(input);
         }
     }
 }

@@ -9,7 +9,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use swelkie_engine::{IncarnationId, Input, ProcessInput};
+use swelkie_engine::{IncarnationId, Input, Observation};
 use swelkie_store::regular_file;
 
 use super::NodeCommand;
@@ -100,7 +100,7 @@ impl AntithesisFile {
         if let Some(reason) = loss {
             // End the current line, because the next bytes that are read do not continue it.
             inputs.extend(assertion_inputs(self.lines.finish(), id));
-            inputs.push(Input::Process(id, ProcessInput::AssertionsLost(reason)));
+            inputs.push(Input::Observation(id, Observation::AssertionsLost(reason)));
         }
         inputs
     }
@@ -171,10 +171,10 @@ mod tests {
             incarnation: 0,
         };
         let describe = |input| match input {
-            Input::Process(_, ProcessInput::AntithesisRecord(line)) => {
+            Input::Observation(_, Observation::AntithesisRecord(line)) => {
                 String::from_utf8_lossy(&line).into_owned()
             }
-            Input::Process(_, ProcessInput::AssertionsLost(_)) => "lost".to_owned(),
+            Input::Observation(_, Observation::AssertionsLost(_)) => "lost".to_owned(),
             other => panic!("unexpected {other:?}"),
         };
         let inputs = if is_last {

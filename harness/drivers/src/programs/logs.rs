@@ -5,9 +5,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use swelkie_engine::{
-    ASSERTION_MARKERS, DataRace, IncarnationId, Input, LoggedPanic, ProcessInput,
-};
+use swelkie_engine::{ASSERTION_MARKERS, DataRace, IncarnationId, Input, LoggedPanic, Observation};
 
 use super::lines::{Fragment, LineReader, Lines};
 use super::panics::DeathFinder;
@@ -96,13 +94,16 @@ impl LogBatch {
     pub(crate) fn inputs(self, id: IncarnationId, all: bool) -> Vec<Input> {
         let mut inputs = Vec::new();
         if let Some(report) = self.death {
-            inputs.push(Input::Process(
+            inputs.push(Input::Observation(
                 id,
-                ProcessInput::ThreadDied(Box::new(report)),
+                Observation::ThreadDied(Box::new(report)),
             ));
         }
         for race in self.races {
-            inputs.push(Input::Process(id, ProcessInput::DataRace(Box::new(race))));
+            inputs.push(Input::Observation(
+                id,
+                Observation::DataRace(Box::new(race)),
+            ));
         }
 
         // Most batches hold no assertion, and need not be split into lines.
@@ -130,14 +131,14 @@ impl LogBatch {
 
 impl Stream {
     fn input(self, id: IncarnationId, line: Bytes, spans_shutdown: bool) -> Input {
-        let event = match self {
-            Stream::Stderr => ProcessInput::Log {
+        let observation = match self {
+            Stream::Stderr => Observation::Log {
                 line,
                 spans_shutdown,
             },
-            Stream::Antithesis => ProcessInput::AntithesisRecord(line),
+            Stream::Antithesis => Observation::AntithesisRecord(line),
         };
-        Input::Process(id, event)
+        Input::Observation(id, observation)
     }
 }
 
@@ -150,5 +151,5 @@ pub(super) fn has_marker(text: &[u8]) -> bool {
 fn lost_line(id: IncarnationId) -> Input {
     let limit = MAX_LINE_LEN >> 20;
     let reason = format!("logged a JSON line of more than {limit} MiB, which may be an assertion");
-    Input::Process(id, ProcessInput::AssertionsLost(reason))
+    Input::Observation(id, Observation::AssertionsLost(reason))
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use swelkie_engine::{Engine, Exit, IncarnationId, Input, ProcessId, ProcessInput};
+use swelkie_engine::{Engine, Exit, IncarnationId, Input, Observation, ProcessId, ProcessInput};
 use swelkie_protocol::{CallPhase, NodeId, Time};
 use swelkie_tracer::{Halt, Tracer};
 
@@ -157,11 +157,19 @@ impl<'a> Driver<'a> {
 
     /// Passes an event of the latest incarnation of a process to the engine.
     pub(super) fn report_event(&mut self, process: ProcessId, event: ProcessInput) {
-        let id = IncarnationId {
+        self.report(Input::Process(self.latest_id(process), event));
+    }
+
+    /// Passes an observation about the latest incarnation of a process to the engine.
+    pub(super) fn report_observation(&mut self, process: ProcessId, observation: Observation) {
+        self.report(Input::Observation(self.latest_id(process), observation));
+    }
+
+    fn latest_id(&self, process: ProcessId) -> IncarnationId {
+        IncarnationId {
             process,
             incarnation: self.nodes[process].incarnation,
-        };
-        self.report(Input::Process(id, event));
+        }
     }
 
     /// Returns `true` if the process is a real server, such as a database, which does not exchange

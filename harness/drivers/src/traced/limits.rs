@@ -5,7 +5,7 @@ use std::env::consts::ARCH;
 use std::io;
 use std::time::Duration;
 
-use swelkie_engine::{Exit, Input, ProcessId, ProcessInput};
+use swelkie_engine::{Exit, Input, Observation, ProcessId, ProcessInput};
 use swelkie_protocol::Time;
 use swelkie_tracer::{ForeignProgram, Halt, Load, RefusedCall};
 
@@ -105,7 +105,7 @@ impl Driver<'_> {
         let is_most = waited > MIN_BUSY_WAIT.max(self.now.since(Time::ZERO) / 2);
         if is_most && !self.has_reported_busy_wait {
             self.has_reported_busy_wait = true;
-            self.report(Input::Process(process.id, ProcessInput::BusyWaiting));
+            self.report(Input::Observation(process.id, Observation::BusyWaiting));
         }
     }
 

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::time::Duration;
 
-use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
+use swelkie_engine::{Exit, IncarnationId, Input, Observation, ProcessId, ProcessInput};
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 use swelkie_store::regular_file;
 use swelkie_store::store::check_free_space;
@@ -53,7 +53,7 @@ impl Driver<'_> {
             reported = chunks_before;
 
             let time = self.time_of_record(time, has_sent);
-            let input = Input::Process(process.id, ProcessInput::DiskCall(call));
+            let input = Input::Observation(process.id, Observation::DiskCall(call));
             self.engine.handle(time, input);
         }
 

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{
     Config, Directory, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
-    JournalConfig, LoggedPanic, NetworkConfig, Output, ProcessId, ProcessInput, ProcessKind, Rate,
-    Recovery, ViolationKind, services,
+    JournalConfig, LoggedPanic, NetworkConfig, Observation, Output, ProcessId, ProcessInput,
+    ProcessKind, Rate, Recovery, ViolationKind, services,
 };
 use swelkie_faults::Participants;
 use swelkie_network::Latency;
@@ -293,7 +293,9 @@ impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
                     excerpt: "thread 'main' panicked".to_owned(),
                     crash: None,
                 };
-                self.report(process, ProcessInput::ThreadDied(report.into()));
+                let death = Observation::ThreadDied(report.into());
+                self.inputs
+                    .push_back(Input::Observation(self.id(process), death));
             }
             Reaction::Exit => self.exit(process, Exit::Code(1)),
             Reaction::ExitWith(report) => self.report(process, ProcessInput::Exited(report.into())),
@@ -309,10 +311,14 @@ impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
     }
 
     fn report(&mut self, process: ProcessId, event: ProcessInput) {
-        let id = IncarnationId {
+        self.inputs
+            .push_back(Input::Process(self.id(process), event));
+    }
+
+    fn id(&self, process: ProcessId) -> IncarnationId {
+        IncarnationId {
             process,
             incarnation: self.incarnations[process],
-        };
-        self.inputs.push_back(Input::Process(id, event));
+        }
     }
 }
