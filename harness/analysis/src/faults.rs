@@ -10,12 +10,6 @@ const MAX_FAULTS: usize = 3;
 /// The maximum length of the name or summary of a fault, in characters.
 const MAX_CHARS: usize = 80;
 
-/// Returns `true` if `fault` was active at any time from `since` to `until`, inclusive.
-pub(crate) fn overlaps(fault: &FaultRecord, since: Nanos, until: Nanos) -> bool {
-    fault.start.is_some_and(|start| start.nanos() <= until)
-        && fault.end.is_none_or(|end| end.nanos() >= since)
-}
-
 /// Lists the descriptions of `events` in the order of their times. If there are too many, names
 /// those that are closest to the invocation or completion of an operation of `anomaly`.
 pub(crate) fn list_nearest(

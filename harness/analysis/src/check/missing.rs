@@ -8,10 +8,11 @@ use swelkie_checkers::{
     Anomaly, AnomalyKind, History, MissingValue, Operation, Phase, Value, Verdict,
 };
 use swelkie_engine::{FaultRecord, FinishedRun};
+use swelkie_protocol::Time;
 use swelkie_protocol::units::timestamp;
 
 use crate::causes::{Records, explain_values};
-use crate::faults::{format_faults, overlaps};
+use crate::faults::format_faults;
 use crate::propagation::is_missing_value;
 
 /// Explains the missing values that `verdict` lists, by the index of their anomaly.
@@ -105,7 +106,7 @@ pub(super) fn describe_faults(
 
     let effective = run.faults.iter().filter(|fault| fault.affected > 0);
     let (active, others): (Vec<&FaultRecord>, Vec<&FaultRecord>) =
-        effective.partition(|fault| overlaps(fault, since, until));
+        effective.partition(|fault| fault.overlaps(Time(since), Time(until)));
     let period = format!("between {} and {}", timestamp(since), timestamp(until));
     if !active.is_empty() {
         let active = format_faults(&active);
@@ -122,7 +123,7 @@ pub(super) fn describe_faults(
     let earlier = others
         .iter()
         .copied()
-        .filter(|fault| overlaps(fault, 0, since));
+        .filter(|fault| fault.overlaps(Time::ZERO, Time(since)));
     Some(match earlier.max_by_key(|fault| fault.end) {
         Some(last) => format!(
             "No fault was in effect {period}. The last earlier fault: {}.",

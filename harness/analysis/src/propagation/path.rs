@@ -3,11 +3,10 @@
 use serde::Serialize;
 use swelkie_checkers::{Nanos, ValueId};
 use swelkie_engine::{DropReason, FaultRecord};
-use swelkie_protocol::NodeId;
+use swelkie_protocol::{NodeId, Time};
 
 use super::Propagation;
 use super::trace::{Attempts, DropGroup, Loss, ValueTrace};
-use crate::faults::overlaps;
 
 /// The arrivals of one value, and its final state at each node and service.
 #[derive(Clone, Debug, Serialize)]
@@ -98,7 +97,7 @@ impl EndpointState {
         self.dropped.iter().any(|drops| {
             if drops.reason == DropReason::NodeDown {
                 fault.took_down(self.name.as_str()).is_some()
-                    && overlaps(fault, drops.times_ns[0], drops.last_ns)
+                    && fault.overlaps(Time(drops.times_ns[0]), Time(drops.last_ns))
             } else {
                 drops.fault.as_ref() == Some(&fault.name)
             }

@@ -94,6 +94,12 @@ impl FaultRecord {
             .max_by_key(|fault| fault.end)
     }
 
+    /// Returns `true` if the fault was active at any time from `since` to `until`, inclusive.
+    #[must_use]
+    pub fn overlaps(&self, since: Time, until: Time) -> bool {
+        self.start.is_some_and(|start| start <= until) && self.end.is_none_or(|end| since <= end)
+    }
+
     /// Returns the fault's name in the schedule, without the number of the activation.
     #[must_use]
     pub fn scheduled_name(&self) -> &str {

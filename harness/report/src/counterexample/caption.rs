@@ -88,14 +88,6 @@ fn violation_name(register: &Register, action: &Action) -> &'static str {
     }
 }
 
-fn started_by(fault: &FaultRecord, time: Time) -> bool {
-    fault.start.is_some_and(|start| start <= time)
-}
-
-fn lasted_until(fault: &FaultRecord, time: Time) -> bool {
-    fault.end.is_none_or(|end| time <= end)
-}
-
 /// Describes the fault on `node` that is most likely to explain the result of `operation`.
 ///
 /// In order of priority, the candidates are a minority partition, a recovery from a restart or
@@ -114,7 +106,7 @@ fn circumstance(
 
     let active_throughout: Vec<&FaultRecord> = faults
         .iter()
-        .filter(|fault| started_by(fault, invoked) && lasted_until(fault, completed))
+        .filter(|fault| fault.overlaps(invoked, invoked) && fault.overlaps(completed, completed))
         .collect();
     let sides: Vec<Option<Side>> = active_throughout
         .iter()
@@ -173,7 +165,7 @@ fn count_partitions(faults: &[FaultRecord], from: Time, to: Time) -> usize {
     faults
         .iter()
         .filter(|fault| fault.scope.action.is_partition())
-        .filter(|fault| started_by(fault, to) && lasted_until(fault, from))
+        .filter(|fault| fault.overlaps(from, to))
         .count()
 }
 

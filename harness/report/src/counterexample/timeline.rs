@@ -110,8 +110,7 @@ fn overlapping_faults_closest_first<'a>(
     let mut faults: Vec<&FaultRecord> = cluster
         .faults
         .iter()
-        .filter(|fault| fault.start.is_some_and(|start| start.nanos() <= last))
-        .filter(|fault| fault.end.is_none_or(|end| first <= end.nanos()))
+        .filter(|fault| fault.overlaps(Time(first), Time(last)))
         .collect();
     let offender_time = offender.origin.invoked.unwrap_or(last);
     faults.sort_by_key(|fault| distance(fault, offender_time));

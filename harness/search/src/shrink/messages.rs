@@ -22,6 +22,7 @@ use swelkie_engine::FaultRecord;
 use swelkie_faults::format::{Document, FaultTable, Selection};
 use swelkie_faults::{Action, Fault, FaultKind, Pattern, ScheduleSpec, Scope};
 use swelkie_network::{Latency, LatencyShape, LinkFault};
+use swelkie_protocol::Time;
 use swelkie_store::archive::{MessageOutcome, Role, Row};
 
 use super::recording::Recording;
@@ -355,9 +356,7 @@ fn covers(record: &FaultRecord, row: &Row, stream: Stream) -> bool {
         FaultKind::Hold => row.completed.unwrap_or(u64::MAX),
         _ => row.sent,
     };
-    let had_started = record.start.is_some_and(|start| start.nanos() <= latest);
-    let had_ended = record.end.is_some_and(|end| end.nanos() < row.sent);
-    had_started && !had_ended && has_link(&record.scope, stream)
+    record.overlaps(Time(row.sent), Time(latest)) && has_link(&record.scope, stream)
 }
 
 fn has_link(scope: &Scope, stream: Stream) -> bool {

@@ -6,11 +6,9 @@ use swelkie_faults::{Change, FaultKind, Origin};
 use swelkie_protocol::text::list;
 use swelkie_store::report::{Warning, WarningKind};
 
+use crate::check::{MAX_LISTED, list_nodes};
 use crate::faults::list_nearest;
 use crate::propagation::is_missing_value;
-
-/// The maximum number of changes or nodes in a list.
-const MAX_LISTED: usize = 5;
 
 /// Returns a sentence that lists the confirmed changes, if `anomaly` is about a missing value.
 pub(crate) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
@@ -103,19 +101,15 @@ fn unread_joiners(run: &FinishedRun) -> Option<Warning> {
 
 /// Warns about the nodes that were not checked because their membership is unknown.
 fn uncertain_nodes(run: &FinishedRun) -> Option<Warning> {
-    let names: Vec<&str> = run
-        .membership
-        .uncertain()
-        .map(|node| run.nodes[node].as_str())
-        .collect();
-    if names.is_empty() || run.end_reason != EndReason::Complete {
+    let uncertain: Vec<usize> = run.membership.uncertain().collect();
+    if uncertain.is_empty() || run.end_reason != EndReason::Complete {
         return None;
     }
 
     let text = format!(
         "the final checks left out {}: a change of membership had no definite outcome, and no retry \
          succeeded",
-        list(&names, MAX_LISTED)
+        list_nodes(run, uncertain)
     );
     Some(Warning::new(WarningKind::Schedule, text).about(FaultKind::Operator.name()))
 }

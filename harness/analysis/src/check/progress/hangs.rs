@@ -69,8 +69,8 @@ pub(crate) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun)
 
     let (active, ended): (Vec<&FaultRecord>, Vec<&FaultRecord>) = faults
         .iter()
-        .filter(|fault| fault.start.is_some_and(|start| start <= until))
-        .partition(|fault| fault.end.is_none_or(|end| since <= end));
+        .filter(|fault| fault.overlaps(Time::ZERO, until))
+        .partition(|fault| fault.overlaps(since, until));
     if !active.is_empty() {
         let active = format_faults(&active);
         return Some(format!("Faults around that time: {active}"));

@@ -10,22 +10,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Nanos, Operation, Phase};
 use swelkie_engine::{FinishedRun, Quorum};
-use swelkie_protocol::text::list;
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_protocol::{NodeId, Time};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::progress::is_success;
 
+use crate::check::list_nodes;
+
 /// The maximum number of candidate majorities that are tracked at a time. Finding a connected
 /// majority is the clique problem, so we do not try them all, and may underestimate an outage of a
 /// large cluster.
 const MAX_CANDIDATES: usize = 35;
-/// The maximum number of nodes that the warning lists.
-const MAX_LISTED: usize = 5;
 
 /// Indices of nodes.
 type Nodes = BTreeSet<usize>;
@@ -47,7 +45,7 @@ struct Window {
 /// Returns the length of the longest outage, or `None` if the main phase had no requests, the
 /// membership was not fixed, or no majority was ever untouched by faults.
 pub(crate) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
-    requests(run).next()?;
+    main_requests(run).next()?;
     if !run.membership.is_fixed() {
         return None;
     }
@@ -79,18 +77,14 @@ pub(crate) fn warning(run: &FinishedRun) -> Option<Warning> {
         .filter(|(outage, majority)| was_tried_throughout(run, outage, majority))
         .max_by_key(|(outage, _)| length(outage))?;
 
-    let names: Vec<&str> = majority
-        .iter()
-        .map(|&node| run.nodes[node].as_str())
-        .collect();
     let mut text = format!(
         "no operation succeeded for {}, from {} to {}, although a majority ({}) was up and connected",
         short_duration(Duration::from_nanos(length(&outage))),
         timestamp(outage.start),
         timestamp(outage.end),
-        list(&names, MAX_LISTED),
+        list_nodes(run, majority.iter().copied()),
     );
-    if run.majority.is_none() && names.len() < run.nodes.len() {
+    if run.majority.is_none() && majority.len() < run.nodes.len() {
         text += "; pass --availability majority to require that a majority suffices";
     }
     Some(Warning::new(WarningKind::Outage, text))
@@ -104,7 +98,7 @@ fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Nod
     let third = length(outage) / 3;
     (0..3).all(|part| {
         let start = outage.start + part * third;
-        let asked: Nodes = requests(run)
+        let asked: Nodes = main_requests(run)
             .filter(|request| request.invoked <= start + third && request.end_time() > start)
             .map(|request| request.node)
             .collect();
@@ -112,16 +106,14 @@ fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Nod
     })
 }
 
-fn requests(run: &FinishedRun) -> impl Iterator<Item = &Operation> {
-    run.history.operations.iter().filter(|operation| {
-        operation.phase == Phase::Main
-            && (run.client_programs || run.workload.role(operation) != Role::Local)
-    })
+fn main_requests(run: &FinishedRun) -> impl Iterator<Item = &Operation> {
+    let operations = super::requests(run).map(|(_, operation)| operation);
+    operations.filter(|operation| operation.phase == Phase::Main)
 }
 
 /// Returns the times at which requests succeeded, in order.
 fn successes(run: &FinishedRun) -> Vec<Nanos> {
-    let mut times: Vec<Nanos> = requests(run)
+    let mut times: Vec<Nanos> = main_requests(run)
         .filter(|request| is_success(request, &*run.workload))
         .map(Operation::end_time)
         .collect();

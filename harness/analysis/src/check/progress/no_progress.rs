@@ -11,7 +11,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{
     Anomaly, AnomalyKind, CauseKind, Class, MAX_EXAMPLES, Nanos, Operation, Outcome,
@@ -23,11 +22,10 @@ use swelkie_protocol::text::{counted, excerpt, list, short};
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
-use super::earlier_outages;
+use super::{earlier_outages, requests};
+use crate::check::{MAX_LISTED, list_nodes};
 use crate::faults::escape;
 
-/// The maximum number of faults, nodes or errors that the evidence lists.
-const MAX_LISTED: usize = 5;
 /// The shortest time that a request must have waited before a fault, to show that its node had hung.
 const MIN_HANG: Duration = Duration::from_millis(100);
 
@@ -54,7 +52,7 @@ pub(crate) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
     let spared: BTreeSet<usize> = members
         .filter(|node| !round.minority.contains(node))
         .collect();
-    let majority = stall.list_nodes(&spared);
+    let majority = list_nodes(run, spared.iter().copied());
 
     let condition = format!(
         "the only new fault ({}) spared the majority {majority}",
@@ -97,6 +95,11 @@ fn was_silent(record: &ProgressRecord) -> bool {
 /// the cluster was ready before the first such operation was invoked, as with `--recovery-fixed`,
 /// that idle time does not count.
 pub(crate) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
+    // Client programs send no probes, so they may have invoked nothing since the heal.
+    if run.client_programs {
+        return None;
+    }
+
     let healed = run.milestones.healed?.nanos();
     let settled = run.milestones.settled?.nanos();
 
@@ -113,16 +116,6 @@ pub(crate) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
     // Subtract the time for which the cluster was ready, but no client sent a request.
     let idle = since_heal.first()?.invoked.saturating_sub(settled);
     Some(first_success - healed - idle)
-}
-
-/// Returns the operations of all phases that sent a request, with their indices.
-fn requests(run: &FinishedRun) -> impl Iterator<Item = (usize, &Operation)> {
-    run.history
-        .operations
-        .iter()
-        .chain(&run.history.probes)
-        .enumerate()
-        .filter(|(_, operation)| run.workload.role(operation) != Role::Local)
 }
 
 /// A failed progress phase.
@@ -241,7 +234,7 @@ impl<'a> Stall<'a> {
             "{} never succeeded in {} on {}",
             self.list_stalled_probes(),
             counted(self.attempts().count() as u64, "attempt", "attempts"),
-            self.list_nodes(&nodes.collect()),
+            list_nodes(self.run, BTreeSet::from_iter(nodes)),
         )
     }
 
@@ -384,20 +377,12 @@ impl<'a> Stall<'a> {
         let mut errors: Vec<String> = nodes_by_error
             .iter()
             .take(MAX_LISTED)
-            .map(|(error, nodes)| format!("{}: {error}", self.list_nodes(nodes)))
+            .map(|(error, nodes)| format!("{}: {error}", list_nodes(self.run, nodes.clone())))
             .collect();
         if nodes_by_error.len() > MAX_LISTED {
             errors.push(format!("and {} more", nodes_by_error.len() - MAX_LISTED));
         }
         format!("last errors: {}", errors.join("; "))
-    }
-
-    fn list_nodes(&self, nodes: &BTreeSet<usize>) -> String {
-        let names: Vec<&str> = nodes
-            .iter()
-            .map(|&node| self.run.nodes[node].as_str())
-            .collect();
-        list(&names, MAX_LISTED)
     }
 
     /// Returns the circumstances that the history up to the end of the phase shows.

@@ -6,10 +6,9 @@ use std::fmt::Write as _;
 
 use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_engine::{FinishedRun, MajorityObstacle};
-use swelkie_protocol::text::{counted, list};
+use swelkie_protocol::text::counted;
 
-/// The maximum number of nodes in a list.
-const MAX_LISTED: usize = 5;
+use crate::check::list_nodes;
 
 /// Returns an anomaly if the phase could not impair a minority that it should have.
 pub(crate) fn omission(run: &FinishedRun) -> Option<Anomaly> {
@@ -56,10 +55,7 @@ pub(crate) fn describe(run: &FinishedRun) -> Option<String> {
     if needed.is_empty() {
         text += " that left out each member";
     } else {
-        let [spared, needed] = [spared, needed].map(|nodes| {
-            let names: Vec<&str> = nodes.iter().map(|&node| run.nodes[node].as_str()).collect();
-            list(&names, MAX_LISTED)
-        });
+        let [spared, needed] = [spared, needed].map(|nodes| list_nodes(run, nodes));
         let _ = write!(text, " that left out {spared}, but never {needed}");
     }
     Some(text)

@@ -52,10 +52,8 @@ pub(crate) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
         unanswered.find(|request| request.operation > stuck.last_answer.operation);
 
     let was_disturbed = first.into_iter().chain(first_since_answer).any(|request| {
-        run.faults.iter().any(|fault| {
-            fault.start.is_some_and(|start| start <= request.timed_out)
-                && fault.end.is_none_or(|end| request.sent <= end)
-        })
+        let mut faults = run.faults.iter();
+        faults.any(|fault| fault.overlaps(request.sent, request.timed_out))
     });
     if !was_disturbed {
         return None;

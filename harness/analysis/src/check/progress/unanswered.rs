@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{
     Anomaly, AnomalyKind, CauseKind, Class, MetricExample, Operation, Outcome, Verdict,
@@ -18,11 +17,13 @@ use swelkie_engine::{
 };
 use swelkie_faults::FaultKind;
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{excerpt, grouped, list, short};
+use swelkie_protocol::text::{excerpt, grouped, short};
 use swelkie_store::NEVER_ANSWERING;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::FinalState;
 use swelkie_workloads::progress::{REJECTION_GRACE, is_success, time_asked};
+
+use crate::check::{MAX_LISTED, list_nodes};
 
 /// The number of requests of one type that a node must ignore or reject to count for
 /// [`NEVER_ANSWERING`].
@@ -35,8 +36,6 @@ const PATIENCE: u32 = 2;
 const LONG_HOLD: Duration = Duration::from_millis(150);
 /// The number of characters of a request that are quoted.
 const MAX_QUOTED_REQUEST: usize = 120;
-/// The maximum number of further nodes or types of request in a list.
-const MAX_LISTED: usize = 5;
 
 /// The requests of one type that one node never answered.
 pub(crate) struct Ignored {
@@ -216,13 +215,7 @@ fn requests_by_node(run: &FinishedRun) -> Vec<Vec<Request<'_>>> {
     let workload = &*run.workload;
     let mut by_node: Vec<Vec<Request>> = run.nodes.iter().map(|_| Vec::new()).collect();
 
-    let operations = run.history.operations.iter().chain(&run.history.probes);
-    for (index, operation) in operations.enumerate() {
-        // Skip operations that send no request. Those of client programs always send one, and the
-        // workload does not know them.
-        if !run.client_programs && workload.role(operation) == Role::Local {
-            continue;
-        }
+    for (index, operation) in super::requests(run) {
         let kinds = workload.requests(operation);
         let invoked = Time(operation.invoked);
         let timed_out = run.timed_out.get(&index);
@@ -446,8 +439,7 @@ pub(crate) fn warning(run: &FinishedRun, found: &[Ignored], verdict: &Verdict) -
     }
     for (kind, mut nodes) in nodes_by_kind.into_iter().take(MAX_LISTED) {
         nodes.sort_unstable();
-        let names: Vec<&str> = nodes.iter().map(|&node| run.nodes[node].as_str()).collect();
-        let names = list(&names, MAX_LISTED);
+        let names = list_nodes(run, nodes);
         let _ = write!(text, "\n{names} also left `{}` unanswered.", short(kind));
     }
     Some(Warning::new(WarningKind::Unanswered, text))

@@ -462,11 +462,10 @@ impl Selector<'_> {
 
     /// Returns `true` if a fault of the network was active between these times.
     fn meets_fault(&self, sent: Time, delivered: Time) -> bool {
-        self.focus.faults.iter().any(|fault| {
-            fault.on_links
-                && fault.start.is_some_and(|start| start <= delivered)
-                && fault.end.is_none_or(|end| sent <= end)
-        })
+        self.focus
+            .faults
+            .iter()
+            .any(|fault| fault.on_links && fault.overlaps(sent, delivered))
     }
 
     /// Returns the median latency between nodes, of the messages that met no fault if there are any.
