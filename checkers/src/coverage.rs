@@ -206,10 +206,9 @@ fn is_answered(operation: &Operation, role: Role) -> bool {
 
 /// Checks that the history of a run contains enough successful operations to be called valid.
 ///
-/// `probes` are the operations of the progress phase, which follows the final reads and tests that
-/// the cluster works again. `history` may lack them. A successful probe prevents `never-succeeded`
-/// for its kind of request. It does not prevent `no-operations`, because probes do not test the
-/// workload's property.
+/// `probes` are the operations of the progress phase. `history` may lack them. A successful probe
+/// prevents `never-succeeded` for its kind of request. It does not prevent `no-operations`, because
+/// probes do not test the workload's property.
 #[must_use]
 pub fn check(
     history: &History,

@@ -32,8 +32,7 @@ pub fn check(history: &History) -> Verdict {
             continue;
         }
 
-        // The progress phase, at the end of a run, only tests that the cluster works again. Its
-        // replies are checked too, but count toward no statistic.
+        // The progress phase's replies are checked too, but count toward no statistic.
         if operation.phase != Phase::Progress {
             replies += 1;
         }

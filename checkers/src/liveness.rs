@@ -11,6 +11,9 @@
 //!   n0  |--read--|ok   |--add ····· timeout|--read ····· timeout|--read ····· timeout| end of run
 //!                      └ unresponsive from here: 3 requests over 3 timeouts
 //! ```
+//!
+//! The progress phase gives a silent node its last requests. It is defined in
+//! `harness/engine/src/clients/progress/mod.rs`, which also lists the related anomalies.
 
 use std::collections::BTreeSet;
 
@@ -99,8 +102,6 @@ pub fn unresponsive_nodes(history: &History) -> Vec<usize> {
 
 /// Returns the nodes that fell silent before the progress phase, and are `unresponsive` if the
 /// requests of that phase count too. Only the requests to a node after `since(node)` count.
-///
-/// The progress phase follows the final reads, and tests that the cluster works again.
 #[must_use]
 pub fn unresponsive_since(history: &History, since: impl Fn(usize) -> Nanos) -> Vec<usize> {
     let mut unanswered = vec![Vec::new(); history.nodes.len()];

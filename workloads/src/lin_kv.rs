@@ -16,8 +16,8 @@
 //! stays cheap, so keys are never retired, and a cas expects the last observed value. With
 //! `--no-cas`, writers issue only writes.
 //!
-//! The progress phase, which tests after the faults that the cluster works again, reads every key.
-//! It then sends a write, a cas and another read to one of them.
+//! The [progress phase](crate::progress) reads every key. It then sends a write, a cas and
+//! another read to one of them.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

@@ -1,7 +1,6 @@
-//! Defines the *probes* of the progress phase, which checks after the faults that the cluster works
-//! again.
+//! The [`Probe`]s that a workload needs in the progress phase, and what counts as their success.
 //!
-//! The engine retries each [`Probe`] of a workload until it succeeds through some node.
+//! `harness/engine/src/clients/progress/mod.rs` defines that phase, and sends the probes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

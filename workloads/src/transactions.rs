@@ -9,8 +9,8 @@
 //! long-lived key, to expose bugs that only affect long lists or old keys. In the final phase,
 //! every key is read once, with the keys distributed round-robin over the nodes. If an acknowledged
 //! append has not been returned by any node, later rounds read its key through every node. The
-//! progress phase, which then tests that the cluster works again, retries the keys whose reads
-//! failed, and writes and reads a new key.
+//! [progress phase](crate::progress) then retries the keys whose reads failed, and writes and reads
+//! a new key.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -239,8 +239,8 @@ impl Reads {
         };
         for (reader, transaction) in (0..).zip(&log.transactions) {
             let is_final = reader as usize >= first_final;
-            // Do not count the reads of the progress phase, which only tests that the cluster works
-            // again. That phase does not wait for a stale node to catch up.
+            // Do not count the reads of the progress phase, which does not wait for a stale node
+            // to catch up.
             if is_final && history.operations[transaction.operation].phase != Phase::Progress {
                 let keys = log.reads_of(reader).map(|step| log.steps[step].key);
                 for key in keys.unique() {

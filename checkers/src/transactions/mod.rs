@@ -234,9 +234,8 @@ fn report_findings(
     verdict
 }
 
-/// Returns the `ok` transactions outside the progress phase, which tests at the end of a run that
-/// the cluster works again. That phase is left out because one of its transactions reads what
-/// another has just written, which would make any run look as if it had tested something.
+/// Returns the `ok` transactions outside the progress phase. In that phase, one transaction reads
+/// what another has just written, which would make any run look as if it had tested something.
 fn committed_transactions(history: &History, log: &TransactionLog) -> Vec<TransactionId> {
     log.ids()
         .filter(|&id| {

@@ -93,7 +93,7 @@
 //!   *adapter* is a separate process that translates the clients' requests for it.
 //! - A node is *lost* if it is down for good, for example after a crash or a permanent kill.
 //! - An *activation* is one start of a fault. A fault with a trigger can have several.
-//! - A *probe* is a request that tests whether the cluster works again after the faults.
+//! - The *progress phase* and its *probes* are defined in `clients/progress/mod.rs`.
 //!
 //! # Modules
 //! | module | responsibility |

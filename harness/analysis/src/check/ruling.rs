@@ -32,8 +32,7 @@ pub(super) struct Ruling<'a> {
 }
 
 impl<'a> Ruling<'a> {
-    /// `was_unanswered` is `true` if no node replied to any request of the progress phase, which
-    /// checks at the end of a run that the cluster still works.
+    /// `was_unanswered` is `true` if no node replied to any request of the progress phase.
     pub(super) fn derive(
         assessments: &[Assessment<'a>],
         gaps: &'a Gaps,

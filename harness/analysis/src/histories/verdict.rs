@@ -180,9 +180,8 @@ impl Check<'_> {
         verdict.merge(self.check_coverage())
     }
 
-    /// If the workload checks a final state, removes the operations of the progress phase, which
-    /// follow the final reads and test that the cluster still works. Returns the violations that
-    /// those operations revealed.
+    /// If the workload checks a final state, removes the operations of the progress phase. Returns
+    /// the violations that those operations revealed.
     fn split_off_probes(&mut self) -> Vec<Anomaly> {
         if self.workload.properties().final_state.is_none() {
             return Vec::new();

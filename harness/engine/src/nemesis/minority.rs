@@ -1,5 +1,4 @@
-//! Impairs one minority of the members after another, for the majority phase, which checks that the
-//! cluster works without that minority.
+//! Impairs one minority of the members after another, for the majority phase.
 //!
 //! These faults are created during the run, and not in the schedule, because each minority must
 //! include the nodes that are by then down for good or damaged.

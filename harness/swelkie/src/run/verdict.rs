@@ -202,9 +202,8 @@ fn read_propagation(
     Propagation::read(&query, &|| messages_before_probes(outcome, store))
 }
 
-/// Opens the part of the message journal that precedes the progress phase, in which Swelkie tests
-/// after the final reads whether the cluster still works. Later messages are left out, because they
-/// may have delivered a value after the final reads.
+/// Opens the part of the message journal that precedes the progress phase. Later messages are left
+/// out, because they may have delivered a value after the final reads.
 fn messages_before_probes<'a>(
     outcome: &FinishedRun,
     store: &'a Store,

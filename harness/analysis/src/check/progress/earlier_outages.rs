@@ -1,8 +1,5 @@
 //! Finds earlier outages from which a cluster recovered by itself. If the cluster makes no progress
 //! at the end of the run, a long earlier outage suggests that it may only be slow.
-//!
-//! The *progress phase* is that last part of a run. It sends *probes*, which are requests of each
-//! kind and for particular keys, until they succeed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,15 @@
 //! Judges whether the cluster kept answering, and whether it worked again after the faults.
+//!
+//! Start with `harness/engine/src/clients/progress/mod.rs`, which defines the progress phase and
+//! collects the evidence. A node that answers nothing at all is reported as `unresponsive` by
+//! [`swelkie_checkers::liveness`], as part of the workload's checker. The rest is judged here:
+//!
+//! - [`no_progress`] reports probes that never succeeded, unless [`earlier_outages`] excuse them.
+//! - [`stopped_answering`] reports a node that ignores one kind of request.
+//! - [`hangs`] adds evidence to the anomaly of a node that does not answer.
+//! - [`unanswered`] warns about requests that got no reply, in any phase.
+//! - [`majorities`] measures the outages of the main phase.
+//! - [`rounds`] says what the majority phase has covered.
 
 mod earlier_outages;
 pub(super) mod hangs;

@@ -1,8 +1,5 @@
-//! Checks that the cluster worked again after its faults, and in the majority phase.
-//!
-//! The *progress phase* follows the faults. It repeats *probes*, which are requests of each kind
-//! and for particular keys, until they succeed. The *majority phase* does the same while one
-//! minority after another is impaired. A probe that never succeeds has *stalled*.
+//! Reports the probes that have *stalled*, which means that they never succeeded, in the
+//! [progress phase](super) or in the majority phase.
 //!
 //! A finite run cannot prove that a cluster is stuck forever. The cluster's own past can therefore
 //! excuse a stall: if it has already recovered from an outage that went on for long while no fault

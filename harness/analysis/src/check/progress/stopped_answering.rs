@@ -7,8 +7,7 @@ use swelkie_checkers::{Anomaly, AnomalyKind, MAX_EXAMPLES, Verdict};
 use swelkie_engine::{FinishedRun, StuckMember};
 use swelkie_protocol::units::timestamp;
 
-/// Returns the `stopped-answering` anomaly, if such a member was found in the progress phase, which
-/// checks after the faults that the cluster still works.
+/// Returns the `stopped-answering` anomaly, if such a member was found in the progress phase.
 ///
 /// A member that answers nothing at all is left to the workload's `verdict`, if that already calls
 /// it unresponsive.

@@ -196,9 +196,8 @@ impl Operations {
         })
     }
 
-    /// Makes the idle client in `slot` invoke a *probe* of this `kind`, which is an operation that
-    /// tests whether the cluster works again after the faults. Returns the operation's index in the
-    /// history.
+    /// Makes the idle client in `slot` invoke a [probe](super::progress) of this `kind`. Returns
+    /// the operation's index in the history.
     pub(super) fn invoke_probe(
         &mut self,
         now: Time,

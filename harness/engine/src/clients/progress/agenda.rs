@@ -1,8 +1,7 @@
-//! Plans the progress phase, which checks after the faults that the cluster works again.
+//! Plans the [progress phase](super) as a sequence of [`Trial`]s.
 //!
-//! The phase is a sequence of [`Trial`]s. Each trial sends some requests, called *probes*, to some
-//! nodes, and has one [`Goal`]. A run skips the trials that it does not need. The goals come in
-//! this order:
+//! Each trial sends some probes to some nodes, and has one [`Goal`]. A run skips the trials that it
+//! does not need. The goals come in this order:
 //!
 //! 1. `ReadStoredValues`, for each member that has joined.
 //! 2. `ClusterWorks`. If that fails, the phase is over.

@@ -55,7 +55,7 @@ pub struct LastAnswer {
 }
 
 /// The evidence that no node replied to any attempt at the requests on which the progress phase
-/// gave up. That phase checks that the cluster works again after the faults.
+/// gave up.
 #[derive(Clone, Debug)]
 pub struct Hang {
     /// The nodes that were asked. Those that used to serve such requests come first, in the order in

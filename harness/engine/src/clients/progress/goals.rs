@@ -1,6 +1,4 @@
-//! The goals of the progress phase, and the rules of each. That phase checks that the cluster works
-//! again after the faults. It consists of *trials*, each of which retries some requests, called
-//! *probes*, for one goal.
+//! The goals of the trials of the [progress phase](super), and the rules of each.
 //!
 //! [`Goal::rules`] says for each goal what it asks, how long it tries, and what happens when it
 //! succeeds or gives up. The [`agenda`](super::agenda) decides which goals a run needs, and

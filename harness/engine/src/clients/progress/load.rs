@@ -1,11 +1,9 @@
-//! Applies a steady load to a cluster that seems stuck, as a last attempt before the progress phase
-//! gives up.
+//! Applies a steady load to a cluster that seems stuck, as a last attempt before the
+//! [progress phase](super) gives up.
 //!
 //! The progress phase normally sends one request at a time, with long pauses. That can itself cause
 //! a stall, because a node may elect a leader, repair a follower or flush a batch only while it is
 //! busy. The load uses about as many clients as the main phase, and has a similar rate and length.
-//! Its requests are *probes*, like the other requests of the progress phase: they only test whether
-//! the cluster works again after the faults.
 
 use std::time::Duration;
 

@@ -1,25 +1,9 @@
-//! The progress phase, which checks that the cluster works again after the faults.
+//! Runs the trials of the [progress phase](super), and sends their probes.
 //!
-//! A cluster that is stuck can still answer every request with an error such as "no leader". A run
-//! therefore ends with a phase without faults, after the final reads. Each basic operation of the
-//! workload must succeed through at least one node, and then each member of the cluster must
-//! answer. The idea comes from TigerBeetle's simulator, the VOPR. Last, the phase looks for a member
-//! that has [stopped answering](super::answers) one kind of request.
+//! Each [`Trial`] follows the [`Rules`] of its [`Goal`], and has a [`Prober`]. If the probes keep
+//! failing, a simulation applies a steady [`Load`] before it gives up.
 //!
-//! The requests of this phase are called *probes*. The [`agenda`] groups them into [`Trial`]s, each
-//! of which follows the [`Rules`] of one [`Goal`]. Within a trial, the [`Prober`] decides which probe
-//! to send, and when.
-//!
-//! Some nodes make progress only while they are busy. If the probes keep failing, a simulation
-//! therefore applies a steady [`Load`] before it gives up. The phase gives up early on a node that
-//! [has hung](Operations::hung_nodes).
-//!
-//! The probes must not change what the run has measured, so the network statistics are taken at the
-//! start of the phase.
-//!
-//! With `--availability majority`, the same code also runs before the faults are finally healed, in
-//! the *majority phase*. Each *round* of that phase checks that the cluster works without one
-//! minority of its nodes. Those probes stay in the history that is checked, because they can affect
+//! The probes of the majority phase stay in the history that is checked, because they can affect
 //! the final reads.
 
 use std::collections::VecDeque;

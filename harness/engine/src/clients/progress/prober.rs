@@ -1,5 +1,4 @@
-//! Decides when, and through which node, the progress phase retries its *probes*, which are the
-//! requests that test whether the cluster works again after the faults.
+//! Decides when, and through which node, the [progress phase](super) retries its probes.
 //!
 //! One operation is in flight at a time, so contention cannot make a probe fail. A *sweep* tries
 //! one probe through each node in turn, starting with the node that succeeded last. A probe whose
