@@ -12,6 +12,8 @@ mod runtimes;
 use std::process::Command;
 
 use divan::Bencher;
+use procfs_core::FromRead as _;
+use procfs_core::process::Stat;
 use runtimes::{TICKING, prepare};
 use tempfile::TempDir;
 
@@ -47,13 +49,8 @@ fn cpu_ticks(command: &mut Command) -> f64 {
 
 /// Returns the CPU time of the children that this process has reaped, in clock ticks.
 fn reaped_children_ticks() -> f64 {
-    let stat = std::fs::read_to_string("/proc/self/stat").expect("procfs");
-    let (_, fields) = stat.rsplit_once(") ").expect("a command name");
-    // The fields `cutime` and `cstime` of proc_pid_stat(5).
-    let times = fields.split(' ').skip(13).take(2);
-    times
-        .map(|ticks| ticks.parse::<f64>().expect("a number"))
-        .sum()
+    let stat = Stat::from_file("/proc/self/stat").expect("procfs");
+    (stat.cutime + stat.cstime) as f64
 }
 
 /// Builds a program under `tests/nodes`. Returns its directory and command line.

@@ -12,6 +12,8 @@ use std::process::Child;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use procfs_core::FromRead as _;
+use procfs_core::process::Stat;
 use rustix::net::RecvFlags;
 use rustix::process::Signal;
 use rustix::time::ClockId;
@@ -355,22 +357,12 @@ pub(crate) fn processes() -> io::Result<Vec<ProcessEntry>> {
 
 /// Returns the entry of process `pid`, or `None` if it does not exist. Requires the hardening.
 pub(crate) fn process(pid: i32) -> Option<ProcessEntry> {
-    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-    parse_stat(&stat)
-}
-
-/// Parses `pid (comm) state ppid pgrp …`. `comm` may contain spaces and parentheses.
-fn parse_stat(stat: &[u8]) -> Option<ProcessEntry> {
-    let open = stat.iter().position(|&byte| byte == b'(')?;
-    let close = stat.iter().rposition(|&byte| byte == b')')?;
-    let pid = std::str::from_utf8(&stat[..open]).ok()?.trim();
-    let rest = std::str::from_utf8(stat.get(close + 1..)?).ok()?;
-    let mut fields = rest.split_ascii_whitespace();
+    let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok()?;
     Some(ProcessEntry {
-        pid: pid.parse().ok()?,
-        state: fields.next()?.chars().next()?,
-        parent: fields.next()?.parse().ok()?,
-        group: fields.next()?.parse().ok()?,
+        pid: stat.pid,
+        parent: stat.ppid,
+        group: stat.pgrp,
+        state: stat.state,
     })
 }
 
@@ -444,10 +436,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_comm_with_parentheses_and_spaces() {
-        let entry = parse_stat(b"42 (a) S (b) T 7 40 40 0 -1").unwrap();
-        assert_eq!((entry.pid, entry.parent, entry.group), (42, 7, 40));
-        assert_eq!(entry.state, 'T');
+    #[cfg(target_os = "linux")]
+    fn reads_a_process_with_any_name() {
+        rustix::thread::set_name(c"a) S (b \xd0").unwrap();
+        let tid = rustix::thread::gettid().as_raw_nonzero().get();
+        let parent = std::os::unix::process::parent_id().cast_signed();
+
+        let entry = process(tid).unwrap();
+        assert_eq!((entry.pid, entry.parent, entry.state), (tid, parent, 'R'));
+        assert_eq!(
+            entry.group,
+            rustix::process::getpgrp().as_raw_nonzero().get()
+        );
     }
 
     #[test]

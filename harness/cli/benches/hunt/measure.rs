@@ -11,6 +11,8 @@ use std::time::Duration;
 use std::{fmt, thread};
 
 use anyhow::{Context as _, Result, bail};
+use procfs_core::FromRead as _;
+use procfs_core::process::Stat;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -244,13 +246,7 @@ fn terminate(mut child: Child) -> Result<()> {
 fn cpu_seconds(child: &Child) -> Result<f64> {
     const TICKS_PER_SECOND: f64 = 100.0;
 
-    let stat = fs::read_to_string(format!("/proc/{}/stat", child.id()))?;
-    let (_, fields) = stat.rsplit_once(") ").context("malformed stat file")?;
-
-    // These are `utime`, `stime`, `cutime` and `cstime` in proc_pid_stat(5).
-    let mut ticks = 0.0;
-    for field in fields.split(' ').skip(11).take(4) {
-        ticks += field.parse::<f64>()?;
-    }
+    let stat = Stat::from_file(format!("/proc/{}/stat", child.id()))?;
+    let ticks = (stat.utime + stat.stime) as f64 + (stat.cutime + stat.cstime) as f64;
     Ok(ticks / TICKS_PER_SECOND)
 }

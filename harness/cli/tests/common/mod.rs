@@ -17,6 +17,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
+use procfs_core::FromRead as _;
+use procfs_core::process::Stat;
 use swelkie::internal::Plan;
 use swelkie::{Concurrency, Harness, RunSpec, RunSpecBuilder};
 use swelkie_engine::Rate;
@@ -83,8 +85,7 @@ pub(crate) fn with_sessions_if_hardened(script: &str) -> String {
 /// Returns the state code of a process, as in `ps`, or `None` if the process does not exist.
 pub(crate) fn process_state(pid: i32) -> Option<char> {
     if cfg!(target_os = "linux") {
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        return stat[stat.rfind(')')? + 1..].trim_start().chars().next();
+        return Some(Stat::from_file(format!("/proc/{pid}/stat")).ok()?.state);
     }
     let ps = Command::new("ps")
         .args(["-o", "stat=", "-p", &pid.to_string()])

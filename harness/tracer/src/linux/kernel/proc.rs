@@ -9,6 +9,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
+use procfs_core::FromRead as _;
+use procfs_core::process::Stat;
 use rustix::fs::{Mode, OFlags};
 
 use crate::system::kernel::sys::{Tid, page_size, signal_bit};
@@ -17,6 +19,11 @@ use crate::system::machine::CLOCK_TICK;
 /// Reads `/proc/<tid>/<name>`. The text is empty if the thread does not exist.
 fn read(tid: Tid, name: &str) -> String {
     fs::read_to_string(format!("/proc/{tid}/{name}")).unwrap_or_default()
+}
+
+/// Parses the `stat` file `/proc/<tid>/<name>`. Returns `None` if the thread does not exist.
+fn read_stat(tid: Tid, name: &str) -> Option<Stat> {
+    Stat::from_file(format!("/proc/{tid}/{name}")).ok()
 }
 
 /// Returns the rest of the line that starts with `name`, without surrounding whitespace.
@@ -32,10 +39,7 @@ fn numeric_column(line: &str, index: usize) -> Option<u64> {
 
 /// Returns the state code of a thread, as `ps` shows it, or `None` if the thread does not exist.
 fn state(tid: Tid) -> Option<char> {
-    // The state follows the name of the program, which is in parentheses and may contain anything.
-    let line = read(tid, "stat");
-    let (_, rest) = line.rsplit_once(") ")?;
-    rest.chars().next()
+    Some(read_stat(tid, "stat")?.state)
 }
 
 /// Returns `true` if a thread that sleeps in this kernel `function` waits for a FUSE file system.
@@ -134,19 +138,11 @@ pub(crate) fn auxiliary_value(tid: Tid, key: u64) -> Option<u64> {
 pub(crate) fn cpu_time(tid: Tid) -> u64 {
     // Only a kernel with `CONFIG_SCHED_INFO` has the precise value.
     numeric_column(&read(tid, "schedstat"), 0)
-        .or_else(|| parse_cpu_time(&read(tid, &format!("task/{tid}/stat"))))
+        .or_else(|| {
+            let stat = read_stat(tid, &format!("task/{tid}/stat"))?;
+            Some((stat.utime + stat.stime) * CLOCK_TICK)
+        })
         .unwrap_or(0)
-}
-
-/// Returns the sum of the user time and the system time in a `stat` line, in nanoseconds.
-fn parse_cpu_time(line: &str) -> Option<u64> {
-    // The columns count from the state, which follows the name of the program.
-    const USER_TIME: usize = 11;
-    const SYSTEM_TIME: usize = 12;
-
-    let (_, columns) = line.rsplit_once(") ")?;
-    let ticks = numeric_column(columns, USER_TIME)? + numeric_column(columns, SYSTEM_TIME)?;
-    Some(ticks * CLOCK_TICK)
 }
 
 /// Returns the resident set size of a thread's process in bytes.
@@ -237,13 +233,8 @@ pub(crate) fn shares_procfs(process: Tid) -> bool {
 
 /// Returns `true` if a thread has the same controlling terminal as the tracer, or both have none.
 pub(crate) fn shares_terminal(tid: Tid) -> bool {
-    // The columns count from the state, which follows the name of the program.
-    const TERMINAL: usize = 4;
-
-    let [theirs, ours] = [tid, std::process::id().cast_signed()].map(|tid| {
-        let line = read(tid, "stat");
-        numeric_column(line.rsplit_once(") ")?.1, TERMINAL)
-    });
+    let tids = [tid, std::process::id().cast_signed()];
+    let [theirs, ours] = tids.map(|tid| Some(read_stat(tid, "stat")?.tty_nr));
     theirs == ours
 }
 
@@ -498,9 +489,10 @@ mod tests {
     }
 
     #[test]
-    fn adds_user_time_and_system_time() {
-        let line = "7 (a) b) R 1 7 7 0 -1 4194304 90 0 0 0 120 30 5 6 20 0 1";
-        assert_eq!(parse_cpu_time(line), Some(1_500_000_000));
-        assert_eq!(parse_cpu_time(""), None);
+    fn reads_the_state_of_a_thread_with_any_name() {
+        // The kernel cuts a name after 15 bytes, even in the middle of a character.
+        rustix::thread::set_name(c"a) S (b \xd0").unwrap();
+        let tid = rustix::thread::gettid().as_raw_nonzero().get();
+        assert_eq!(state(tid), Some('R'));
     }
 }
