@@ -2,6 +2,7 @@
 
 use swelkie_checkers::Metrics;
 use swelkie_protocol::text::table::GAP;
+use wildmatch::WildMatchPattern;
 
 use super::Terminal;
 use crate::summary::{SummaryWriter, format_metric, safe};
@@ -21,15 +22,8 @@ pub fn filter(metrics: &Metrics, pattern: &str) -> Metrics {
 
 /// Returns `true` if `name` matches `pattern`, in which `*` matches any sequence of characters.
 fn glob_matches(pattern: &str, name: &str) -> bool {
-    let Some((head, rest)) = pattern.split_once('*') else {
-        return pattern == name;
-    };
-    let Some(name) = name.strip_prefix(head) else {
-        return false;
-    };
-    (0..=name.len())
-        .filter(|&skipped| name.is_char_boundary(skipped))
-        .any(|skipped| glob_matches(rest, &name[skipped..]))
+    // The wildcard for one character is NUL, which no argument contains, so that `?` is literal.
+    WildMatchPattern::<'*', '\0'>::new(pattern).matches(name)
 }
 
 /// Renders one line per metric, with its name and value.
