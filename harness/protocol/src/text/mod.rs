@@ -48,6 +48,14 @@ pub fn short(text: impl AsRef<[u8]>) -> String {
     excerpt(text, 60)
 }
 
+/// Returns the longest prefix of `text` that has at most `max_bytes` bytes.
+#[must_use]
+pub fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
+    // `str::floor_char_boundary` would need Rust 1.91.
+    let mut chunks = text.as_bytes()[..max_bytes.min(text.len())].utf8_chunks();
+    chunks.next().map_or("", |chunk| chunk.valid())
+}
+
 /// Escapes untrusted text like [`excerpt`], but keeps newlines and does not truncate.
 #[must_use]
 pub fn printable(text: &str) -> String {
@@ -289,6 +297,12 @@ pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn truncates_at_the_boundary_of_a_character() {
+        let prefixes = [0, 1, 2, 3, 5, 9].map(|max| truncate_bytes("éa€", max));
+        assert_eq!(prefixes, ["", "", "é", "éa", "éa", "éa€"]);
+    }
 
     #[test]
     fn escapes_control_characters() {

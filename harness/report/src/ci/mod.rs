@@ -31,6 +31,7 @@ use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
+use swelkie_protocol::text::truncate_bytes;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
@@ -438,15 +439,6 @@ pub fn annotations(provider: Provider, results: &Results) -> String {
         Provider::GitHub => github::annotations(results),
         Provider::GitLab | Provider::Other => String::new(),
     }
-}
-
-/// Returns the longest prefix of `text` that has at most `max_bytes` bytes.
-fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
-    let mut end = max_bytes.min(text.len());
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    &text[..end]
 }
 
 /// Returns a newline if the last line of `text` is unterminated, and otherwise an empty string.

@@ -1,7 +1,7 @@
 //! Encodes the client operations of a run as columns.
 
 use rustc_hash::FxHashMap;
-use swelkie_protocol::text::grouped;
+use swelkie_protocol::text::{grouped, truncate_bytes};
 use swelkie_store::archive::{Completion, Operations, Role, StoredOperation};
 
 use super::columns::Columns;
@@ -42,7 +42,10 @@ impl ValueBudget {
 
     /// Charges `text` to the budget and returns it, truncated if it is too long.
     fn fit(&mut self, text: &str) -> String {
-        self.charge(prefix(text, self.max_bytes()).to_owned(), text.len())
+        self.charge(
+            truncate_bytes(text, self.max_bytes()).to_owned(),
+            text.len(),
+        )
     }
 
     /// Charges and returns the part that is `kept` of a value of `len` bytes.
@@ -58,12 +61,7 @@ impl ValueBudget {
 
 /// Truncates `text` to at most `max_bytes` bytes and appends its original length.
 pub(super) fn truncate(text: &str, max_bytes: usize) -> String {
-    mark_truncated(prefix(text, max_bytes), text.len())
-}
-
-fn prefix(text: &str, max_bytes: usize) -> &str {
-    let end = (0..=max_bytes.min(text.len())).rfind(|&index| text.is_char_boundary(index));
-    &text[..end.unwrap_or_default()]
+    mark_truncated(truncate_bytes(text, max_bytes), text.len())
 }
 
 fn mark_truncated(kept: &str, len: usize) -> String {
