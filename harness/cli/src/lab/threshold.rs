@@ -59,7 +59,7 @@ pub(crate) struct ThresholdArguments {
     target: Vec<String>,
     /// Use a cluster of this many nodes. Separate several sizes with commas [default:
     /// 5,10,25,100,1000; with --bin: 10]
-    #[arg(long, alias = "n", value_name = "N", value_delimiter = ',')]
+    #[arg(long, value_name = "N", value_delimiter = ',')]
     node_count: Vec<String>,
     /// Test each setting with up to this many broadcasts, however long that takes. A program gets 100
     /// broadcasts per run, so 5000 allows 50 runs [default: stop after a fixed amount of work]

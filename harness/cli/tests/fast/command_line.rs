@@ -539,7 +539,7 @@ fn unoptimized_binary_says_so_before_a_search_or_an_experiment() {
     };
     for line in [
         "hunt -w echo --builtin echo --budget 1us",
-        "lab threshold --builtin sample --vary fanout --target 0.5 --n 3 --trials 30",
+        "lab threshold --builtin sample --vary fanout --target 0.5 --node-count 3 --trials 30",
     ] {
         assert_eq!(has_note(line), cfg!(unoptimized), "{line}");
     }

@@ -430,7 +430,7 @@ fn report_command_finds_the_report_that_was_printed_last() {
 
     let short = "--node-count 2 --time-limit 1 --rate 5 --seed 1";
     for command in [
-        "lab threshold --builtin sample --vary fanout --n 3 --target 50%".to_owned(),
+        "lab threshold --builtin sample --vary fanout --node-count 3 --target 50%".to_owned(),
         format!("compare --builtin flood --builtin hub {short}"),
         format!("test -w echo --builtin echo --sim {short}"),
         format!("hunt -w echo --builtin echo --stress-count 1 {short}"),

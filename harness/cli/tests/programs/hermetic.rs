@@ -449,7 +449,8 @@ fn commands_with_several_runs_name_a_shim_once() {
         ("shrink --budget 1".to_owned(), 1),
         (format!("hunt -w echo --fail-fast --budget 1 {node}"), 1),
         (
-            "lab threshold --bin shims/node --vary k=1..2 --n 2 --target 50% -- {k}".to_owned(),
+            "lab threshold --bin shims/node --vary k=1..2 --node-count 2 --target 50% -- {k}"
+                .to_owned(),
             1,
         ),
     ] {

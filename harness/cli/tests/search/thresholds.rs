@@ -50,7 +50,7 @@ fn result_directories(directory: &std::path::Path) -> Vec<std::path::PathBuf> {
 fn searches_with_other_conditions_keep_their_reports() {
     let directory = tempfile::tempdir().unwrap();
     for topology in ["total", "grid"] {
-        let flags = "--builtin sample --vary fanout --target 0.5 --n 9 --topology";
+        let flags = "--builtin sample --vary fanout --target 0.5 --node-count 9 --topology";
         let flags: Vec<&str> = flags.split(' ').chain([topology]).collect();
         assert_eq!(threshold(directory.path(), &flags).status.code(), Some(0));
     }
@@ -71,8 +71,7 @@ fn searches_with_other_conditions_keep_their_reports() {
 #[test]
 fn sampling_follows_the_named_topology() {
     let directory = tempfile::tempdir().unwrap();
-    let flags =
-        "--builtin sample --vary probability --target 0.5 --n 5 --resolution 0.1 --topology line";
+    let flags = "--builtin sample --vary probability --target 0.5 --node-count 5 --resolution 0.1 --topology line";
     let output = threshold(directory.path(), &Vec::from_iter(flags.split(' ')));
 
     // All four links must be used, and 0.8⁴ < 0.5 < 0.9⁴. On a complete graph, 0.5 is enough.
@@ -89,7 +88,7 @@ fn sampling_follows_the_named_topology() {
 fn too_few_trials_give_a_range() {
     let directory = tempfile::tempdir().unwrap();
     let with_trials = |trials: &str| {
-        let flags = "--builtin sample --vary fanout --target 0.99 --n 10 --trials";
+        let flags = "--builtin sample --vary fanout --target 0.99 --node-count 10 --trials";
         let flags: Vec<&str> = flags.split(' ').chain([trials]).collect();
         let output = threshold(directory.path(), &flags);
         assert_eq!(output.status.code(), Some(0));
@@ -111,8 +110,8 @@ fn rejects_invalid_arguments_before_running() {
         sample("fanot", &[]),
         sample("among", &[]),
         sample("fanout", &["--target", "1"]),
-        sample("fanout", &["--n", "5,x"]),
-        sample("fanout", &["--n", "1"]),
+        sample("fanout", &["--node-count", "5,x"]),
+        sample("fanout", &["--node-count", "1"]),
         sample("fanout", &["--trials", "0"]),
         sample("fanout", &["--resolution", "0.1"]),
         sample("share", &["--resolution", "2"]),
@@ -144,7 +143,7 @@ fn program_has_a_threshold() {
     let project = Project::new();
     project.write("share.py", include_str!("../nodes/share.py"));
     let search = project.run(
-        "lab threshold --bin python3 --vary p=0..1 --resolution 0.25 --n 3 --topology line \
+        "lab threshold --bin python3 --vary p=0..1 --resolution 0.25 --node-count 3 --topology line \
          --target 40% --trials 600 -- share.py {p}",
     );
 
@@ -177,7 +176,7 @@ fn baseline_on_a_complete_graph_does_not_send_back() {
     project.write("share.py", include_str!("../nodes/share.py"));
     // Sending back would cost more than one message.
     let search = project.run(
-        "lab threshold --bin python3 --vary p=1..2 --n 2 --target 0.1%,80% --trials 100 -- share.py {p}",
+        "lab threshold --bin python3 --vary p=1..2 --node-count 2 --target 0.1%,80% --trials 100 -- share.py {p}",
     );
 
     let results = result_directories(project.root()).remove(0);
@@ -220,7 +219,7 @@ fn every_value_is_sent_to_a_node_that_is_slow_to_answer() {
     // wait for those answers, so the values have had more time than planned.
     for (latency, has_deadline) in [("1ms", true), ("600ms", false)] {
         let search = project.run(&format!(
-            "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 \
+            "lab threshold --bin python3 --vary k=1..2 --node-count 2 --target 80% --trials 100 \
              --latency {latency} -- confirming.py {{k}}"
         ));
         assert_eq!(row(&search.stdout, "k=2")[1], "100%", "{search}");
@@ -238,7 +237,7 @@ fn value_counts_if_it_arrives_although_its_client_gave_up() {
     let project = Project::new();
     project.write("confirming.py", include_str!("../nodes/confirming.py"));
     let search = project.run(
-        "lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% --trials 100 --loss 20% \
+        "lab threshold --bin python3 --vary k=1..2 --node-count 2 --target 80% --trials 100 --loss 20% \
          -- confirming.py {k}",
     );
 
@@ -256,7 +255,7 @@ fn slow_run_of_a_search_is_explained() {
     let project = Project::new();
     // However fast the machine is, this run is slow.
     project.write_node("node", "full-set:interval=1ms");
-    let line = "lab threshold --bin ./node --vary k=1..2 --n 2 --recovery 10h -- {k}";
+    let line = "lab threshold --bin ./node --vary k=1..2 --node-count 2 --recovery 10h -- {k}";
     let mut child = program()
         .args(split_words(line))
         .current_dir(project.path(""))
@@ -319,7 +318,7 @@ fn rate_and_wait_decide_about_a_program_with_a_timer() {
     project.write("ticker.py", include_str!("../nodes/ticker.py"));
     let search = |options: &str| {
         let line = format!(
-            "lab threshold --bin python3 --vary ms=100..101 --n 2 --target 0.1% --trials 100 {options} -- ticker.py {{ms}}"
+            "lab threshold --bin python3 --vary ms=100..101 --node-count 2 --target 0.1% --trials 100 {options} -- ticker.py {{ms}}"
         );
         project.run(&line).stdout
     };
@@ -342,7 +341,8 @@ fn rate_and_wait_decide_about_a_program_with_a_timer() {
 fn interrupted_search_keeps_the_rows_that_it_has_announced() {
     let project = Project::new();
     project.write("share.py", include_str!("../nodes/share.py"));
-    let line = "lab threshold --bin python3 --vary p=0..1 --n 2 --trials 1000000 -- share.py {p}";
+    let line =
+        "lab threshold --bin python3 --vary p=0..1 --node-count 2 --trials 1000000 -- share.py {p}";
     let mut child = program()
         .args(split_words(line))
         .current_dir(project.path(""))
@@ -378,8 +378,7 @@ fn interrupted_search_keeps_the_rows_that_it_has_announced() {
 #[ignore = "slow"]
 fn second_search_keeps_the_first() {
     let project = Project::new();
-    let line =
-        "lab threshold --bin ./node --vary k=1..2 --n 2 --target 50% --trials 100 --env K={k}";
+    let line = "lab threshold --bin ./node --vary k=1..2 --node-count 2 --target 50% --trials 100 --env K={k}";
     let tables = [("flood", 1), ("broken-never-gossip", 2)].map(|(node, number)| {
         project.write_node("node", node);
         let search = project.run(line);
@@ -400,8 +399,9 @@ fn second_search_keeps_the_first() {
 fn values_that_a_program_refuses_do_not_reach_all_nodes() {
     let project = Project::new();
     project.write("picky.py", include_str!("../nodes/picky.py"));
-    let search =
-        project.run("lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% -- picky.py {k}");
+    let search = project.run(
+        "lab threshold --bin python3 --vary k=1..2 --node-count 2 --target 80% -- picky.py {k}",
+    );
 
     assert!(search.stdout.contains("no tested setting of k"), "{search}");
 }
@@ -411,7 +411,8 @@ fn values_that_a_program_refuses_do_not_reach_all_nodes() {
 fn program_that_crashes_ends_the_search() {
     let project = Project::new();
     project.write_script("node", "echo \"fanout $FANOUT\" >&2; exit 3");
-    let search = project.run("lab threshold --bin ./node --vary k=4..9 --n 2 --env FANOUT={k}");
+    let search =
+        project.run("lab threshold --bin ./node --vary k=4..9 --node-count 2 --env FANOUT={k}");
 
     assert_ne!(search.status, 0, "{search}");
     assert!(search.stderr.contains("ended at k=4"), "{search}");
@@ -422,8 +423,8 @@ fn program_that_crashes_ends_the_search() {
 #[test]
 #[ignore = "slow"]
 fn strategy_for_which_more_is_worse_gets_an_upper_limit() {
-    let search =
-        Project::new().run("lab threshold --builtin rumor --vary limit=1..6 --n 25 --target 96%");
+    let search = Project::new()
+        .run("lab threshold --builtin rumor --vary limit=1..6 --node-count 25 --target 96%");
 
     let out = search.stdout.replace('\n', " ");
     assert!(
@@ -440,7 +441,7 @@ fn strategy_for_which_more_is_worse_gets_an_upper_limit() {
 #[ignore = "slow"]
 fn unconfirmed_fall_is_not_reported_as_a_minimum() {
     let search = Project::new()
-        .run("lab threshold --builtin rumor --vary limit=1..6 --n 25 --target 95% --trials 1000");
+        .run("lab threshold --builtin rumor --vary limit=1..6 --node-count 25 --target 95% --trials 1000");
 
     assert!(search.stdout.contains("limit=1 is enough"), "{search}");
     assert!(!search.stdout.contains("smallest"), "{search}");
