@@ -31,6 +31,38 @@ test("page of a comparison shows all columns, and gives each contender one color
   });
 });
 
+test("chart of 30 settings has a tooltip on every point, and no labels that overlap", async () => {
+  const store = scratch();
+  const settings = ["--vary", "interval=30ms,50ms,100ms,200ms,400ms", "--vary", "flow=push,pull,push-pull", "--vary", "peer=random,round-robin"];
+  const options = ["--node-count", "9", "--time-limit", "2", "--rate", "20", "--seed", "1", "--store", store, "--keep", "none"];
+  runSwelkie(["compare", "--builtin", "full-set", ...settings, ...options], 0);
+
+  await withPage(join(store, "suite/compare-1/report.html"), {}, async (page) => {
+    await saveScreenshot(page, "sweep");
+    const chart = page.locator("figure svg").last();
+    await chart.scrollIntoViewIfNeeded();
+
+    // The browser shows the tooltip of the topmost element under the pointer.
+    const tooltips = await chart.locator('circle[r="3"]:not([fill="none"])').evaluateAll((dots) =>
+      dots.map((dot) => {
+        const { x, y, width, height } = dot.getBoundingClientRect();
+        return document.elementFromPoint(x + width / 2, y + height / 2).querySelector(":scope > title").textContent;
+      }),
+    );
+    const names = tooltips.flatMap((text) => text.split("\n")).map((line) => line.split(": ")[0]);
+    assert.deepEqual([tooltips.length, new Set(names).size], [30, 30]);
+
+    const labels = await chart.locator("text", { hasText: "flow=" }).evaluateAll((texts) => texts.map((text) => text.getBoundingClientRect().toJSON()));
+    assert.ok(labels.length > 0);
+    for (const [index, a] of labels.entries()) {
+      for (const b of labels.slice(index + 1)) {
+        const isSameLine = Math.abs(a.top - b.top) < a.height / 2;
+        assert.ok(!isSameLine || a.right <= b.left || b.right <= a.left, JSON.stringify([a, b]));
+      }
+    }
+  });
+});
+
 test("page of a suite shows its whole table, in which a failed test stands out", async () => {
   const store = scratch();
   const nodes = [...Array(19).fill("flood"), "broken-never-gossip"];

@@ -8,9 +8,10 @@ use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
+use swelkie_protocol::text::three_digits;
 
 use super::axis::{Axis, tick_label};
-use super::labels;
+use super::labels::{self, Pixel};
 
 /// The colors of measured series, which are legible on both light and dark backgrounds.
 ///
@@ -52,6 +53,9 @@ const MARK_GAP: i32 = 8;
 const DOT_RADIUS: i32 = 3;
 /// A ring is larger than a dot, so that both are visible where they coincide.
 const RING_RADIUS: i32 = 5;
+
+/// The distance from a labeled point within which the pointer shows its tooltip.
+const TOOLTIP_RADIUS: i32 = 7;
 
 /// The markers of an experiment's series: a character for the legend, and the corners in pixels.
 /// They are hollow and differ in shape, so that a series stays visible where it equals another.
@@ -220,6 +224,7 @@ impl Chart {
     }
 
     /// Writes a text beside each point. Where there is no room for all, the first ones are kept.
+    /// Every text also appears in a tooltip.
     pub(super) fn with_labels(mut self, labels: Vec<Label>) -> Chart {
         self.labels = labels;
         self
@@ -256,7 +261,12 @@ impl Chart {
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     /// Series with the same name share an entry, unless they were given different colors.
     pub(super) fn render(&self) -> Markup {
-        let svg = svg(SIZE, |canvas| self.draw(canvas));
+        let mut anchors = Vec::new();
+        let drawing = svg(SIZE, |canvas| self.draw(canvas, &mut anchors));
+        // Insert the tooltips into the finished drawing, because plotters cannot draw them.
+        let ending = self.tooltips(&anchors).into_string() + "</svg>";
+        let svg = PreEscaped(drawing.into_string().replacen("</svg>", &ending, 1));
+
         let mut points = self.series.iter().flat_map(|series| &series.points);
         let has_arrows = points.any(|point| point.is_lower_bound.contains(&true));
         html! {
@@ -282,6 +292,29 @@ impl Chart {
         }
     }
 
+    /// Renders an invisible circle with a tooltip at each of the `anchors` of the labels.
+    fn tooltips(&self, anchors: &[(&str, Pixel)]) -> Markup {
+        // A circle may cover those of its neighbors, so its tooltip describes them too.
+        let describe_points_near = |(x, y): Pixel| {
+            let points = self.labels.iter().zip(anchors);
+            let near = points.filter(|(_, (_, (other_x, other_y)))| {
+                (other_x - x).abs().max((other_y - y).abs()) <= TOOLTIP_RADIUS
+            });
+            let mut lines = near.map(|(Label { text, point, .. }, _)| {
+                let [x, y] = [point.x, point.y].map(three_digits);
+                format!("{text}: {} = {x}, {} = {y}", self.x_label, self.y_label)
+            });
+            lines.join("\n")
+        };
+        html! {
+            @for &(_, (x, y)) in anchors {
+                circle cx=(x) cy=(y) r=(TOOLTIP_RADIUS) fill="transparent" {
+                    title { (describe_points_near((x, y))) }
+                }
+            }
+        }
+    }
+
     /// Returns each series with the index of its color in the [`PALETTE`].
     fn colored_series(&self) -> impl Iterator<Item = (&Series, usize)> {
         self.series.iter().enumerate().map(|(position, series)| {
@@ -290,8 +323,9 @@ impl Chart {
         })
     }
 
-    /// Draws the axes, the bands, the series and the labels.
-    fn draw(&self, canvas: &Canvas) -> DrawResult {
+    /// Draws the axes, the bands, the series and the labels. Adds the text of each label and the
+    /// position of its point to `anchors`.
+    fn draw<'a>(&'a self, canvas: &Canvas, anchors: &mut Vec<(&'a str, Pixel)>) -> DrawResult {
         let mut chart = ChartBuilder::on(canvas)
             .margin(10)
             .margin_top(if self.marks.is_empty() { 10 } else { 30 })
@@ -340,12 +374,11 @@ impl Chart {
             self.draw_series(&mut chart, series, color)?;
         }
 
-        let mut anchors = Vec::new();
         for label in &self.labels {
             let Point { x, y, .. } = self.clamp(&label.point);
             anchors.push((label.text.as_str(), chart.backend_coord(&(x, y))));
         }
-        let places = labels::place(&anchors, &chart.plotting_area().get_pixel_range());
+        let places = labels::place(anchors, &chart.plotting_area().get_pixel_range());
         for (label, place) in self.labels.iter().zip(places) {
             let Some(place) = place else { continue };
             let color = PALETTE[label.color];

@@ -14,7 +14,7 @@ const CLEARANCE: i32 = 2 * GAP;
 const MAX_SHIFT: i32 = 5;
 
 /// A position in pixels, from the left and from the top.
-type Pixel = (i32, i32);
+pub(super) type Pixel = (i32, i32);
 
 /// The horizontal and the vertical extent of a rectangle.
 type Area = (Range<i32>, Range<i32>);
