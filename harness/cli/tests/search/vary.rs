@@ -79,6 +79,24 @@ fn answer_names_the_settings_that_no_other_beats() {
                     latency among the most reliable contenders.\n";
     assert!(answer.starts_with(expected), "{comparison}");
     assert!(comparison.stderr.contains(" 15 runs"), "{comparison}");
+
+    let rows = comparison.stdout.lines();
+    let marked = rows.filter_map(|row| Some(row.split_once("  unbeaten ")?.0.trim()));
+    assert!(
+        marked.eq(["hub:down=400ms", "hub:down=20ms", "flood"]),
+        "{comparison}"
+    );
+}
+
+#[test]
+fn topology_that_all_settings_ignore_is_mentioned_once() {
+    let comparison = Project::new().run(
+        "compare --builtin hub --vary down=20ms,400ms --node-count 5 --time-limit 1 --seed 1 \
+         --test-count 1 --no-store",
+    );
+    assert!(!comparison.stdout.contains("ignores"), "{comparison}");
+    let conditions = comparison.fact("conditions");
+    assert!(conditions.contains("(ignored by 2 of"), "{comparison}");
 }
 
 #[test]

@@ -24,8 +24,8 @@ use crate::suite::TestResults;
 /// The maximum number of contenders that a sentence names in one list.
 const MAX_NAMED: usize = 3;
 
-/// The maximum number of unbeaten settings that the conclusion names. They are its answer.
-const MAX_UNBEATEN: usize = 12;
+/// The maximum number of unbeaten settings that the conclusion names. The table marks all of them.
+const MAX_UNBEATEN: usize = 5;
 
 /// The smallest number of runs that is suggested.
 const SUGGESTED_RUNS: u64 = 10;
@@ -83,6 +83,46 @@ impl Ranking<'_> {
         };
         Conclusion { sentences, advice }
     }
+
+    /// Returns the most reliable contenders that no other beats. The result is empty unless they
+    /// are the answer: the contenders come from `--vary`, there are no limits, and both metrics
+    /// were measured.
+    pub(super) fn unbeaten(&self) -> Vec<&TestResults<'_>> {
+        if !self.is_varied() || self.has_limits() {
+            return Vec::new();
+        }
+
+        let metric = self.second_metric();
+        let nodes: Vec<&TestResults> = self.results.tests.iter().collect();
+        let mut reliable = most_reliable(&nodes);
+        if reliable
+            .iter()
+            .any(|node| measure(node, metric, self.source).is_none())
+        {
+            return Vec::new();
+        }
+        reliable.retain(|node| !self.is_beaten(node, metric));
+        reliable
+    }
+
+    /// Returns `true` if some contenders come from `--vary`.
+    pub(super) fn is_varied(&self) -> bool {
+        let mut tests = self.results.suite.iter();
+        tests.any(|test| !test.settings.is_empty())
+    }
+
+    fn has_limits(&self) -> bool {
+        let mut tests = self.results.suite.iter();
+        tests.any(|test| !test.spec.assertions().is_empty())
+    }
+
+    /// Returns the metric that is weighed against the messages.
+    fn second_metric(&self) -> RankingMetric {
+        match self.metric {
+            RankingMetric::Messages | RankingMetric::Lost => RankingMetric::MedianLatency,
+            other => other,
+        }
+    }
 }
 
 /// The reason why a contender cannot win.
@@ -117,9 +157,7 @@ impl Writer<'_> {
         let reliable = most_reliable(nodes);
         let mut eligible = reliable.clone();
         eligible.retain(|node| meets_limits(node));
-        let has_limits = nodes
-            .iter()
-            .any(|node| !node.test.spec.assertions().is_empty());
+        let has_limits = self.ranking.has_limits();
         let contenders = if reliable.len() < nodes.len() {
             "most reliable contenders"
         } else {
@@ -157,32 +195,17 @@ impl Writer<'_> {
         sentences
     }
 
-    /// Names those of the `reliable` nodes that no contender beats, and says what they achieved.
-    /// Returns `None` unless the contenders come from `--vary`, and both metrics were measured.
+    /// Names the [unbeaten](Ranking::unbeaten) contenders, if there are any, and says what they
+    /// achieved. `reliable` are the most reliable contenders.
     fn name_unbeaten(&mut self, reliable: &[&TestResults]) -> Option<Vec<String>> {
         let ranking = self.ranking;
-        let metric = match ranking.metric {
-            RankingMetric::Messages | RankingMetric::Lost => RankingMetric::MedianLatency,
-            other => other,
-        };
-        let is_varied = ranking
-            .results
-            .suite
-            .iter()
-            .any(|test| !test.settings.is_empty());
-        let is_measured = |node: &&TestResults| measure(node, metric, ranking.source).is_some();
-        if !is_varied || !reliable.iter().all(is_measured) {
-            return None;
-        }
-
-        let mut unbeaten = reliable.to_vec();
-        unbeaten.retain(|node| !ranking.is_beaten(node, metric));
+        let unbeaten = ranking.unbeaten();
         let names: Vec<String> = unbeaten.iter().map(|node| ranking.label(node)).collect();
         let verb = if unbeaten.len() == 1 { "is" } else { "are" };
         let mut claim = format!(
             "{} {verb} unbeaten on messages and {}",
             list(&names, MAX_UNBEATEN),
-            metric.noun()
+            ranking.second_metric().noun()
         );
         if reliable.len() < ranking.results.tests.len() {
             claim += " among the most reliable contenders";

@@ -347,10 +347,8 @@ impl Ranking<'_> {
         let mut parts = vec![counted(spec.nodes().len() as u64, "node", "nodes")];
         if let Some(topology) = spec.topology() {
             let mut part = format!("{} topology", safe(&topology.to_string()));
-            // A survey says here how many contenders ignore the topology, because its rows have no
-            // room to mark each one.
             let ignoring = nodes.iter().filter(|node| left_topology(node)).count();
-            if self.kind == RankingKind::Survey && ignoring > 0 {
+            if !self.marks_topology() && ignoring > 0 {
                 part += &format!(" (ignored by {ignoring} of the contenders)");
             }
             parts.push(part);
@@ -469,10 +467,18 @@ impl Ranking<'_> {
             })
             .collect();
 
+        let unbeaten = self.unbeaten();
         let mut rows = Vec::new();
         for node in nodes {
+            let is_unbeaten = unbeaten
+                .iter()
+                .any(|other| other.test.name == node.test.name);
             let mut row = vec![self.label(node)];
             match self.kind {
+                // A single unbeaten contender is already plain from the conclusion.
+                RankingKind::Comparison if is_unbeaten && unbeaten.len() > 1 => {
+                    row.push("unbeaten".to_owned());
+                }
                 RankingKind::Comparison => row.push(result(node).to_owned()),
                 RankingKind::Survey => {
                     row.extend([use_case(node), tolerance(node)].map(str::to_owned));
@@ -564,7 +570,7 @@ impl Ranking<'_> {
             table.note("some latencies may be too high, because too few reads show which message delivers a value");
         }
         self.note_missing_latencies(table);
-        if self.kind == RankingKind::Comparison && nodes.iter().any(left_topology) {
+        if self.marks_topology() && nodes.iter().any(left_topology) {
             table.note(
                 "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
             );
@@ -631,11 +637,18 @@ impl Ranking<'_> {
         lines
     }
 
+    /// Returns `true` if each contender that ignores the topology is marked. Otherwise, the
+    /// conditions say how many do. The rows of a survey have no room for the mark, and it would
+    /// tell no two settings apart if all had it.
+    fn marks_topology(&self) -> bool {
+        let is_uniform = self.is_varied() && self.results.tests.iter().all(left_topology);
+        self.kind == RankingKind::Comparison && !is_uniform
+    }
+
     /// Returns the name of `node`, followed by the ways in which its conditions differ from those
     /// that the user named for all nodes.
     pub(super) fn label(&self, node: &TestResults) -> String {
-        // The rows of a survey have no room for a remark about the topology.
-        let is_marked = self.kind == RankingKind::Comparison && left_topology(node);
+        let is_marked = left_topology(node) && self.marks_topology();
         let mut ignored = Vec::from_iter(is_marked.then_some(Key::Topology));
 
         let test = node.test;
