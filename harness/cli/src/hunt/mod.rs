@@ -21,7 +21,7 @@ use swelkie_report::ci;
 use swelkie_report::page::PageKind;
 use swelkie_report::summary::safe;
 use swelkie_spec::{Key, parse};
-use swelkie_store::store::{ensure_linkable, ensure_writable};
+use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;
 use crate::flags::{STRESS_COUNT, TestFlags, hide_defaults, list_only};
@@ -162,7 +162,6 @@ fn run_and_report(
     // Check the store now. Otherwise an unwritable store would be noticed only at the first
     // finding.
     ensure_writable(spec.store())?;
-    ensure_linkable(spec.store(), spec.workload())?;
 
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     environment::warn_about_dropped([&spec], harness);

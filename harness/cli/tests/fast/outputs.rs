@@ -73,6 +73,17 @@ fn output_replaces_an_empty_file_and_its_own_kind_only() {
 }
 
 #[test]
+fn name_is_not_a_formula_in_a_comparison() {
+    let project = Project::new();
+    project.write_node("node", "flood");
+    let run = project.run(
+        "compare --contender '@SUM(A1)=./node' --node-count 2 --time-limit 0.1 --recovery 0.1 \
+         --test-count 1 --no-store --csv table.csv",
+    );
+    assert!(project.read("table.csv").contains("\n'@SUM(A1),"), "{run}");
+}
+
+#[test]
 fn output_can_go_to_a_pipe() {
     let (project, commands) = commands();
     let parts = ["</testsuites>", "\nhub,sim,valid,", "</html>", "</html>"];
@@ -129,7 +140,7 @@ fn file_called_latest_does_not_become_a_link() {
             project.write(name, "mine");
 
             let run = project.run(command);
-            assert_ne!(run.status, 0, "{run}");
+            assert_eq!(run.status, 254, "{run}");
             assert!(run.to_string().contains("a file has that name"), "{run}");
             assert_eq!(project.read(name), "mine");
         }

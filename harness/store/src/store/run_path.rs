@@ -37,7 +37,6 @@ impl RunPath {
 
         let parent = self.root.join(&self.workload);
         create_dirs(&parent)?;
-        ensure_linkable(&self.root, &self.workload)?;
 
         let _guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let directory = create_unique_dir(&parent, &self.name)?;

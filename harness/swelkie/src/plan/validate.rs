@@ -8,6 +8,7 @@ use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
 use swelkie_spec::parse::MAX_NODES;
 use swelkie_spec::{Key, ModelName, RunSpec, TopologyChoice, UsageError, Variable};
+use swelkie_store::store::ensure_linkable;
 use swelkie_workloads::registry;
 
 use super::roles;
@@ -44,6 +45,12 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
         let path = list.file.path().display();
         let reason = "the file is empty, expected one node name per line";
         return Err(UsageError::invalid_value(Key::NodesFile, path, reason));
+    }
+
+    if !spec.no_store() {
+        ensure_linkable(spec.store(), spec.workload()).map_err(|error| {
+            UsageError::invalid_value(Key::Store, spec.store().display(), error)
+        })?;
     }
 
     let nodes = spec.nodes();

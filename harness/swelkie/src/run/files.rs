@@ -11,7 +11,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{MergedTrace, Report, RunInfo};
 use swelkie_store::report::{Warning, WarningKind};
-use swelkie_store::store::{RunPath, Scratch, Store, ensure_linkable};
+use swelkie_store::store::{RunPath, Scratch, Store};
 
 use super::timed;
 use crate::harness::Harness;
@@ -245,8 +245,6 @@ fn open_store(resolved: &Resolved, path: &RunPath) -> io::Result<Store> {
         && matches!(resolved.nodes, Nodes::InProcess(_))
         && !resolved.harness.maelstrom_files;
     if can_buffer {
-        // Check now, because the links of a buffered run are created only at its end.
-        ensure_linkable(&path.root, &path.workload)?;
         Ok(Store::buffered(path.clone()))
     } else {
         Store::create(path)
