@@ -1,6 +1,8 @@
 //! Tests of `swelkie serve`, including hostile requests and hostile node output.
 
 mod client;
+mod releases;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::symlink;
