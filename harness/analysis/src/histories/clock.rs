@@ -50,15 +50,24 @@ impl Decimal {
                 count += 1;
             }
         }
-        if count == 0 {
-            return Some(Decimal::default());
-        }
+        Some(Decimal::new(sign, digits, count, point))
+    }
 
+    fn from_integer(integer: u64) -> Decimal {
+        let count = integer.checked_ilog10().map_or(0, |log| log + 1);
+        Decimal::new(1, integer.into(), count, count.into())
+    }
+
+    /// Creates the number with `count` significant `digits`, of which `point` precede the point.
+    fn new(sign: i64, digits: i128, count: u32, point: i64) -> Decimal {
+        if count == 0 {
+            return Decimal::default();
+        }
         let bias = i64::MAX / 2;
-        Some(Decimal {
+        Decimal {
             magnitude: sign * (bias + point),
             digits: i128::from(sign) * digits * 10_i128.pow(DIGITS - count),
-        })
+        }
     }
 }
 
@@ -73,10 +82,13 @@ pub(super) struct Timestamp {
 impl Timestamp {
     /// Parses valid JSON. Returns `None` if it is not a number.
     pub(super) fn parse(json: &str) -> Option<Timestamp> {
-        Some(Timestamp {
-            value: Decimal::parse(json)?,
-            nanos: json.parse().ok().filter(|&nanos| nanos <= MAX_NANOS),
-        })
+        // Nearly all times are nanoseconds, so parse those only once.
+        let nanos = json.parse().ok().filter(|&nanos| nanos <= MAX_NANOS);
+        let value = match nanos {
+            Some(nanos) => Decimal::from_integer(nanos),
+            None => Decimal::parse(json)?,
+        };
+        Some(Timestamp { value, nanos })
     }
 }
 
@@ -151,10 +163,11 @@ mod tests {
             "0.001 1e-3 0.10e-2",
             "0.0011",
             "5 5.0 0.5e1 50e-1",
+            "10 10.0",
             "1700000000.123456788",
             "1700000000.123456789",
             "9007199254740992",
-            "9007199254740993",
+            "9007199254740993 9007199254740993.0",
             "18446744073709551616",
             "18446744073709551617",
             "99999999999999999999999999999999999999999",
@@ -166,7 +179,8 @@ mod tests {
         }
         for (rank, text) in &numbers {
             for (other_rank, other) in &numbers {
-                let [value, other_value] = [text, other].map(|json| Decimal::parse(json).unwrap());
+                let [value, other_value] =
+                    [text, other].map(|json| Timestamp::parse(json).unwrap().value);
                 let expected = rank.cmp(other_rank);
                 assert_eq!(value.cmp(&other_value), expected, "{text} and {other}");
             }
