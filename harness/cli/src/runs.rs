@@ -1,6 +1,8 @@
 //! Finds the stored run that a command refers to.
 
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
@@ -18,6 +20,10 @@ use super::{environment, terminal};
 
 /// The maximum number of runs listed for an ambiguous prefix.
 const MAX_LISTED: usize = 5;
+
+/// The number of levels below `--store` at which a store may lie. The reusable workflow's deepest
+/// one is `swelkie-shards/swelkie-shard-1/swelkie-store`.
+const MAX_STORE_DEPTH: usize = 3;
 
 /// The arguments that select a stored run.
 #[derive(Args, Clone, Debug)]
@@ -72,6 +78,38 @@ impl RunSelector {
     }
 }
 
+/// Returns the paths of the runs in `store`, relative to it and newest first.
+///
+/// If `store` has no runs of its own, returns those of the stores inside it. An artifact of a CI job
+/// often has its store in a subdirectory, or one store for each shard.
+///
+/// # Errors
+/// Returns an error if `store` cannot be listed.
+pub(crate) fn run_names(store: &Path) -> io::Result<Vec<String>> {
+    names_within(store, MAX_STORE_DEPTH)
+}
+
+fn names_within(directory: &Path, depth: usize) -> io::Result<Vec<String>> {
+    let mut names = archive::names(directory)?;
+    if !names.is_empty() || depth == 0 || !directory.exists() {
+        return Ok(names);
+    }
+
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        // Do not look inside a run. Its subdirectories hold the nodes' files and its shrunk version.
+        if !entry.file_type()?.is_dir() || is_run(&entry.path()) {
+            continue;
+        }
+        let prefix = entry.file_name();
+        for name in names_within(&entry.path(), depth - 1).unwrap_or_default() {
+            names.push(format!("{}/{name}", prefix.to_string_lossy()));
+        }
+    }
+    names.sort_by_cached_key(|name| Reverse((without_workload(name).to_owned(), name.clone())));
+    Ok(names)
+}
+
 fn latest_run(store: &Path) -> Result<PathBuf> {
     let latest = store.join("latest");
     if latest.is_symlink() {
@@ -81,7 +119,7 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
     // A store that was downloaded from CI has no `latest` link. Choose the newest run that did not
     // pass, or else the newest run. After a test with many seeds, the link would point to a failed
     // run too.
-    let names = archive::names(store).unwrap_or_default();
+    let names = run_names(store).unwrap_or_default();
     let has_failed = |run: &StoredRun| {
         let archive = run.archive.as_ref();
         run.state() != RunState::Skipped
@@ -111,7 +149,7 @@ fn find_run(run: &str, store: &Path) -> Result<PathBuf> {
     }
 
     // An unreadable store has no matching runs.
-    let names = archive::names(store).unwrap_or_default();
+    let names = run_names(store).unwrap_or_default();
     let matches: Vec<&str> = names
         .iter()
         .map(String::as_str)
@@ -139,7 +177,7 @@ pub(crate) fn is_run(directory: &Path) -> bool {
 
 /// Returns the part of a run's name after `workload/`.
 fn without_workload(name: &str) -> &str {
-    name.split_once('/').map_or("", |(_, rest)| rest)
+    name.rsplit_once('/').map_or("", |(_, rest)| rest)
 }
 
 fn not_found(run: &str, store: &Path, names: &[String]) -> anyhow::Error {

@@ -47,7 +47,7 @@ impl ListArguments {
         Ok(())
     }
 
-    /// Reads the runs that match the filters. Each of the `names` starts with `workload/`.
+    /// Reads the runs that match the filters. Each of the `names` ends in `workload/run`.
     #[expect(
         clippy::disallowed_methods,
         reason = "shows the age of runs and the elapsed time of runs in progress"
@@ -66,7 +66,7 @@ impl ListArguments {
     fn matches_workload(&self, run_name: &str) -> bool {
         self.workload
             .as_deref()
-            .is_none_or(|workload| run_name.split('/').next() == Some(workload))
+            .is_none_or(|workload| run_name.rsplit('/').nth(1) == Some(workload))
     }
 
     fn matches_verdict(&self, row: &RunRow) -> bool {
@@ -89,7 +89,7 @@ pub(crate) fn run(
         );
     }
 
-    let names = archive::names(store)
+    let names = runs::run_names(store)
         .with_context(|| format!("cannot read {}", store.display()))
         .map_err(usage_error)?;
     let rows = terminal::with_spinner("reading results", || arguments.read_rows(store, &names));

@@ -19,6 +19,45 @@ fn download(project: &Project, edit: impl FnOnce(&mut Value)) {
 }
 
 #[test]
+fn failed_run_is_found_in_the_stores_inside_an_artifact() {
+    let test = "test -w echo --sim --node-count 1 --time-limit 1 --rate 30 --no-report";
+    for (failing, passing) in [
+        ("swelkie-store", "swelkie-store"),
+        (
+            "shards/shard-2/swelkie-store",
+            "shards/shard-1/swelkie-store",
+        ),
+    ] {
+        let project = Project::new();
+        for (store, node, status) in [(failing, "broken-echo-garbles", 1), (passing, "echo", 0)] {
+            let store = format!("artifact/{store}");
+            let run = project.run(&format!("{test} --seed 1 --builtin {node} --store {store}"));
+            assert_eq!(run.status, status, "{run}");
+
+            // An artifact has no links.
+            for link in ["latest", "echo/latest"] {
+                fs::remove_file(project.path(&format!("{store}/{link}"))).unwrap();
+            }
+        }
+
+        let shown = project.run("show --store artifact");
+        assert!(shown.stdout.starts_with("INVALID"), "{shown}");
+        let replayed = project.run("replay --store artifact");
+        assert!(replayed.stdout.contains("Identical"), "{replayed}");
+
+        let listed = project
+            .run("show --list --workload echo --json --store artifact")
+            .json();
+        assert_eq!(listed.as_array().unwrap().len(), 2, "{listed}");
+        for run in listed.as_array().unwrap() {
+            let name = run["name"].as_str().unwrap();
+            let shown = project.run(&format!("show {name} --store artifact"));
+            assert!(shown.stdout.contains("reproduce"), "{shown}");
+        }
+    }
+}
+
+#[test]
 fn only_replay_and_shrink_execute_a_stored_run_and_both_name_its_commands() {
     let project = Project::new();
     let marker = project.path("marker");
