@@ -155,7 +155,8 @@ jobs:
           SHARD: ${{ matrix.shard }}
           SHARDS: ${{ inputs.shards }}
         run: |
-          flags=(--store "$GITHUB_WORKSPACE/swelkie-store" --junit "$GITHUB_WORKSPACE/swelkie-junit.xml")
+          # The paths are relative, so that the printed commands also work on another machine.
+          flags=(--store swelkie-store --junit swelkie-junit.xml)
           if [ "$SHARDS" -gt 1 ]; then
               flags+=(--shard "$SHARD/$SHARDS" --ci none)
           fi
@@ -173,10 +174,10 @@ jobs:
           name: ${{ inputs.shards > 1 && format('{0}-shard-{1}', inputs.artifact, matrix.shard) || inputs.artifact }}
           # Exclude the `latest` symlinks, which would be uploaded as copies.
           path: |
-            swelkie-junit.xml
-            swelkie-store
-            !swelkie-store/latest/**
-            !swelkie-store/*/latest/**
+            ${{ inputs.directory }}/swelkie-junit.xml
+            ${{ inputs.directory }}/swelkie-store
+            !${{ inputs.directory }}/swelkie-store/latest/**
+            !${{ inputs.directory }}/swelkie-store/*/latest/**
           if-no-files-found: ignore
           include-hidden-files: true
           overwrite: true
