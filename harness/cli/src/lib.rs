@@ -28,6 +28,7 @@ macro_rules! eprintln {
 
 mod app;
 mod arguments;
+mod baseline;
 mod check;
 mod compare;
 mod doctor;
@@ -148,7 +149,12 @@ enum Command {
     New(NewArguments),
     /// Start your nodes, send them requests, and check their replies
     #[command(after_help = test::EXAMPLES, args_override_self = true)]
-    Test(Box<TestArguments>),
+    Test {
+        #[command(flatten)]
+        test: Box<TestArguments>,
+        #[command(flatten)]
+        baseline: baseline::BaselineFlag,
+    },
     /// Run the tests of a Gossip Glomers challenge, or those in a suite file
     #[command(after_help = suite::EXAMPLES)]
     Suite(Box<SuiteArguments>),
@@ -289,7 +295,7 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
 fn dispatch(command: Command, harness: &Harness) -> Result<ExitStatus> {
     match command {
         Command::New(new) => new::run(&new, harness),
-        Command::Test(test) => test::run(&test, harness),
+        Command::Test { test, baseline } => test::run(&test, &baseline, harness),
         Command::Suite(suite) => suite::run(&suite, harness),
         Command::Hunt(hunt) => hunt::run(&hunt, harness),
         Command::Shrink(shrink) => shrink::run(&shrink, harness),

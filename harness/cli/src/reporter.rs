@@ -20,6 +20,7 @@ use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
     self, Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
 };
+use swelkie_report::summary::Overview;
 use swelkie_store::output::{OutputFile, OutputKind};
 
 use super::arguments::{CiRule, RunnerArguments};
@@ -37,6 +38,8 @@ pub(crate) struct Reporter {
     notice: Option<u64>,
     /// The cases so far. Until [`Reporter::finish`] removes it, the first is [`Case::unfinished`].
     results: Results,
+    /// The findings that the job summary shows before the runs.
+    pub overview: Overview,
     /// `true` to write CI commands to stderr, because stdout is reserved for JSON.
     to_stderr: bool,
     /// `true` once the final reports are written.
@@ -91,6 +94,7 @@ impl Reporter {
                 name: name.to_owned(),
                 cases: vec![Case::unfinished()],
             },
+            overview: Overview::default(),
             to_stderr: arguments.json,
             is_finished: false,
         };
@@ -214,7 +218,11 @@ impl Reporter {
     fn append_summary(&self, path: &Path) -> io::Result<()> {
         let mut file = File::options().append(true).create(true).open(path)?;
         let used = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
-        let text = ci::job_summary(&self.results, SUMMARY_LIMIT.saturating_sub(used));
+        let text = ci::job_summary(
+            &self.results,
+            &self.overview,
+            SUMMARY_LIMIT.saturating_sub(used),
+        );
         file.write_all(text.as_bytes())?;
 
         // Overwrite the notice with spaces. Cutting it out would move what other commands have

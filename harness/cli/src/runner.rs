@@ -15,14 +15,15 @@ use serde_json::{Value, json};
 use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
-    self, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits, SuiteState,
-    TestCase, Watcher,
+    self, Baseline, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits,
+    SuiteState, TestCase, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
 use swelkie_report::page::Page;
 use swelkie_report::render::REPORT;
+use swelkie_report::summary::baseline::overview;
 use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_store::report::SuiteTest;
 use swelkie_store::store;
@@ -96,7 +97,8 @@ impl Suite {
     pub(crate) fn dry_run(&self) -> Result<ExitStatus> {
         let mut text = String::new();
         for test in self.tests.iter().filter(|test| !test.is_empty()) {
-            let plan = Plan::with_harness(&test.spec, &test.harness)?;
+            let first_run = test.spec_with_seed(test.spec.seed().0);
+            let plan = Plan::with_harness(&first_run, &test.harness)?;
             writeln!(
                 text,
                 "{}: expected {}, {}",
@@ -351,6 +353,9 @@ impl<'a> Runner<'a> {
         write: impl Fn(&mut SummaryWriter, &Results),
     ) -> Result<()> {
         self.reporter.replace(self.cases(results));
+        if let Some(changes) = &results.baseline {
+            self.reporter.overview = overview(changes);
+        }
         let slot = page_store.and_then(|store| PageSlot::create(results, store));
         let page = slot.as_ref().map(PageSlot::path);
 
@@ -375,6 +380,9 @@ impl<'a> Runner<'a> {
         self.reporter.finish(results.exit_status);
 
         if let Some(slot) = slot {
+            if let Err(error) = Baseline::save(results, &slot.directory) {
+                warn_about_page(slot.store, &error);
+            }
             slot.save(|store| suite::page(results, store));
         }
         Ok(())

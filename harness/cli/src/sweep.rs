@@ -6,9 +6,10 @@ use swelkie::suite::{self, RunResult, Seeds, SuiteKind};
 use swelkie::{ExitStatus, Harness, Keep, RunSpec};
 
 use crate::arguments::TestArguments;
+use crate::baseline::Reference;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
-use crate::runner::{Runner, Suite, plan_test};
+use crate::runner::{Runner, Suite};
 use crate::test;
 
 /// Runs one test with many seeds. Returns the exit status.
@@ -16,6 +17,7 @@ pub(crate) fn run(
     arguments: &TestArguments,
     spec: &RunSpec,
     seeds: Seeds,
+    reference: &Reference,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
@@ -28,7 +30,7 @@ pub(crate) fn run(
         // The records of many valid runs would fill the disk.
         spec.keep.get_or_insert(Keep::Failed);
     }
-    let (test, plan) = plan_test(name, spec, seeds, harness)?;
+    let (test, plan) = reference.plan_only_test(arguments, spec, seeds, harness)?;
     let suite = Suite::new(name, vec![test], &arguments.runner);
     if arguments.runner.dry_run {
         return suite.dry_run();

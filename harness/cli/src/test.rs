@@ -4,14 +4,17 @@ use std::path::Path;
 
 use anyhow::Result;
 use swelkie::internal::{Plan, is_maelstrom_alias, maelstrom_switches, postpone_html};
-use swelkie::{ExitStatus, Harness, Report, RunSpec};
+use swelkie::suite::{self, Seeds, TestCase};
+use swelkie::{ExitStatus, Harness, Report, RunSpec, Seed};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::{results_line, results_text, verdict_line};
+use swelkie_report::summary::baseline::overview;
 use swelkie_report::summary::{Detail, wrapped_summary};
-use swelkie_store::store;
+use swelkie_store::store::{self, Store};
 
 use crate::arguments::TestArguments;
+use crate::baseline::{BaselineFlag, Reference};
 use crate::error::{error_message, exit_status};
 use crate::plan::format_plan;
 use crate::progress::RunProgress;
@@ -29,18 +32,27 @@ Examples:
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 usage error, 255 internal error, 130 or 143 interrupted.";
 
 /// Executes a single run or a sweep. Returns the exit status.
-pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitStatus> {
+pub(crate) fn run(
+    arguments: &TestArguments,
+    baseline: &BaselineFlag,
+    harness: &Harness,
+) -> Result<ExitStatus> {
     Reporter::run(&arguments.runner, name(&arguments.flags.spec), |reporter| {
-        run_and_report(arguments, harness, reporter)
+        run_and_report(arguments, &baseline.read()?, harness, reporter)
     })
 }
 
 fn run_and_report(
     arguments: &TestArguments,
+    reference: &Reference,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
-    let mut spec = arguments.runner.with_seed(&arguments.flags.spec)?;
+    let mut spec = arguments.flags.spec.clone();
+    if let Some(baseline) = reference.earlier() {
+        spec.seed.get_or_insert(Seed(baseline.any_seed()));
+    }
+    let mut spec = arguments.runner.with_seed(&spec)?;
     for warning in &arguments.maelstrom.warnings {
         terminal::warn(warning);
     }
@@ -60,11 +72,7 @@ fn run_and_report(
         }
     }
 
-    let result = match arguments.sweep_seeds(spec.seed().0, 1) {
-        Some(seeds) => sweep::run(arguments, &spec, seeds, &harness, reporter),
-        None if arguments.runner.dry_run => dry_run(&spec, &harness),
-        None => run_once(arguments, &spec, &harness, reporter),
-    };
+    let result = run_with_seeds(arguments, &spec, reference, &harness, reporter);
     if let Ok(status) = result {
         crate::stale::warn_after_failure(status, [&spec]);
     }
@@ -72,6 +80,37 @@ fn run_and_report(
         finish_as_maelstrom(arguments, &spec, &result)?;
     }
     result
+}
+
+/// Executes a sweep if the flags or the baseline call for several seeds, and otherwise a single run.
+fn run_with_seeds(
+    arguments: &TestArguments,
+    spec: &RunSpec,
+    reference: &Reference,
+    harness: &Harness,
+    reporter: &mut Reporter,
+) -> Result<ExitStatus> {
+    if let Some(seeds) = arguments.sweep_seeds(spec.seed().0, 1) {
+        return sweep::run(arguments, spec, seeds, reference, harness, reporter);
+    }
+
+    let mut test = TestCase::new(name(spec), spec.clone());
+    if !matches!(reference, Reference::Absent) {
+        let seeds = Seeds::Consecutive {
+            first: spec.seed().0,
+            count: Some(1),
+            duration: None,
+        };
+        (test, _) = reference.plan_only_test(arguments, spec.clone(), seeds, harness)?;
+    }
+
+    if test.len() != Some(1) {
+        sweep::run(arguments, spec, test.seeds, reference, harness, reporter)
+    } else if arguments.runner.dry_run {
+        dry_run(&test.spec_with_seed(test.spec.seed().0), harness)
+    } else {
+        run_once(arguments, &test, harness, reporter)
+    }
 }
 
 /// Leaves the store and the output as scripts for Maelstrom expect them.
@@ -143,12 +182,13 @@ fn dry_run(spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
 /// Executes a single run, reports its result, and shrinks it if requested. Returns the exit status.
 fn run_once(
     arguments: &TestArguments,
-    spec: &RunSpec,
+    test: &TestCase,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
+    let spec = &test.spec_with_seed(test.spec.seed().0);
     let name = name(spec);
-    let report = match execute(spec, harness, arguments.runner.quiet) {
+    let mut report = match execute(spec, harness, arguments.runner.quiet) {
         Ok(report) => report,
         Err(error) => {
             // A run that could not be executed still appears in the CI reports.
@@ -163,6 +203,18 @@ fn run_once(
             return Err(error);
         }
     };
+
+    report.baseline = suite::compare_run(test, &report);
+    let has_input_files = arguments.runner.json && suite::embed_input_files(&mut report);
+    if (report.baseline.is_some() || has_input_files)
+        && let Err(error) = Store::reopen(report.run.directory.clone()).write_results(&report)
+    {
+        terminal::warn(&error.to_string());
+    }
+
+    if let Some(changes) = &report.baseline {
+        reporter.overview = overview(changes);
+    }
 
     let status = report.exit_status;
     let directory = report.run.directory.clone();

@@ -30,7 +30,7 @@ fn words(line: &str) -> Vec<OsString> {
 fn options(line: &str) -> Result<RunSpec> {
     let line = words(&format!("swelkie test {line}"));
     match Cli::parse_with(&line, &Registry::new())?.command {
-        Command::Test(test) => Ok(test.flags.spec),
+        Command::Test { test, .. } => Ok(test.flags.spec),
         other => panic!("not a test: {other:?}"),
     }
 }
@@ -60,7 +60,7 @@ fn error_for(line: &str) -> String {
 /// Returns the reproduce command for seed 7.
 fn reproduce_command(line: &str) -> String {
     let cli = Cli::try_parse_from(words(&format!("swelkie {line}"))).expect(line);
-    let Command::Test(test) = cli.command else {
+    let Command::Test { test, .. } = cli.command else {
         panic!("not a test: {line}");
     };
     command_with_seed_7(test.flags.spec)
@@ -322,7 +322,8 @@ fn maelstrom_flags_are_accepted() {
     assert!(missing.contains("one node name per line"), "{missing}");
 
     let line = words("./maelstrom test -w echo --bin ./node serve --time-limit 3 fast -- -x");
-    let Command::Test(test) = Cli::parse_with(&line, &Registry::new()).unwrap().command else {
+    let Command::Test { test, .. } = Cli::parse_with(&line, &Registry::new()).unwrap().command
+    else {
         panic!("expected `maelstrom test`");
     };
     assert_eq!(test.flags.spec.args(), words("serve fast -x"));
@@ -330,7 +331,7 @@ fn maelstrom_flags_are_accepted() {
     let ignored = "test -w echo --username root --password s3cret --ssh-private-key k --no-ssh \
                 --strict-host-key-checking --leave-db-running --logging-json";
     let line = words(&format!("swelkie {ignored}"));
-    let Command::Test(test) = Cli::try_parse_from(&line).unwrap().command else {
+    let Command::Test { test, .. } = Cli::try_parse_from(&line).unwrap().command else {
         panic!("expected `swelkie test`");
     };
     assert_eq!(test.maelstrom.warnings.len(), 7);

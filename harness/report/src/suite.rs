@@ -9,11 +9,12 @@ use swelkie_protocol::text::{grouped, list};
 use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
+use swelkie_store::baseline::Changes;
 use swelkie_store::report::Report;
 
 use crate::page::{self, Badge, Fact, Page, PageKind, safe_line};
 use crate::render::REPORT;
-use crate::summary::{Detail, wrapped_summary};
+use crate::summary::{Detail, baseline, wrapped_summary};
 
 /// The column at which the summary of a run is wrapped.
 const SUMMARY_WIDTH: usize = 120;
@@ -43,6 +44,8 @@ pub struct SuiteSummary<'a> {
     pub text_columns: usize,
     /// The explanations below the table.
     pub notes: Vec<String>,
+    /// The changes since the baseline, if the command has one.
+    pub baseline: Option<Changes>,
     /// The tests with a failed run.
     pub failed: Vec<FailedTest<'a>>,
     /// The tests with a run that passed.
@@ -118,6 +121,7 @@ impl SuiteSummary<'_> {
         let body = html! {
             (list_section("shards", "Incomplete shards", &self.shard_problems))
             @if !self.rows.is_empty() { (page::section("tests", "Tests", self.table())) }
+            (baseline_section(self.baseline.as_ref()))
             @for (index, test) in self.failed.iter().enumerate() {
                 (test.section(index + 1, store))
             }
@@ -306,6 +310,34 @@ impl FailedRun<'_> {
         };
         html! { pre { (wrapped_summary(report, false, SUMMARY_WIDTH, Detail::Abridged)) } }
     }
+}
+
+/// Renders the section about the `changes` since a baseline, or nothing if there is no baseline.
+pub(crate) fn baseline_section(changes: Option<&Changes>) -> Markup {
+    let Some(changes) = changes else {
+        return html! {};
+    };
+    let table = baseline::overview(changes);
+    let is_number = |column: usize| column >= table.text_columns;
+    let content = html! {
+        @for sentence in &table.sentences { p { (sentence) } }
+        @if let Some((titles, rows)) = table.rows.split_first() {
+            div.scroll.tall { table {
+                thead { tr {
+                    @for (column, title) in titles.iter().enumerate() {
+                        th.number[is_number(column)] { (title) }
+                    }
+                } }
+                tbody { @for row in rows { tr {
+                    @for (column, cell) in row.iter().enumerate() {
+                        td.number[is_number(column)] { (cell) }
+                    }
+                } } }
+            } }
+            @for note in &table.notes { p.muted { (note) } }
+        }
+    };
+    page::section("baseline", "Compared with the baseline", content)
 }
 
 /// Renders a section with a list of `lines`, or nothing if there are none.

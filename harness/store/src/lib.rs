@@ -5,13 +5,14 @@
 //! - [`output`] writes files at paths where the user may already have something.
 //! - [`journal`] reads the message journal, `messages.jsonl`.
 //! - [`timeline`] merges all records of a run into one ordered stream of events.
-//! - [`report`] defines `results.json`.
+//! - [`report`] defines `results.json`, and [`baseline`] the changes since an earlier result.
 //!
 //! This crate does not run nodes, judge runs or render reports.
 
 #![forbid(unsafe_code)]
 
 pub mod archive;
+pub mod baseline;
 mod catalog;
 mod cause;
 pub mod checker;

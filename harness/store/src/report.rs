@@ -17,6 +17,7 @@ use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::{self, Options};
 
 use crate::ExitStatus;
+use crate::baseline::Changes;
 pub use crate::cause::{Cause, Reason, format_count};
 use crate::metric_catalog;
 pub use crate::offset_mistake::OffsetMistake;
@@ -148,6 +149,10 @@ pub struct Report {
     /// The traffic on each link between nodes and services.
     #[doc(hidden)]
     pub links: Vec<LinkReport>,
+    /// The comparison with `--baseline`, if the run was the only one of its command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub baseline: Option<Changes>,
     /// Details of this execution, such as the host, wall-clock times and paths.
     #[doc(hidden)]
     pub run: RunInfo,
@@ -496,6 +501,10 @@ pub struct RunInfo {
     /// The inputs that came from the host, if external programs ran in virtual time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inputs: Option<HostInputs>,
+    /// The options `faults` and `topology`, with the contents of their files in place of the paths.
+    /// They are set for `--json`, whose output must be enough by itself to serve as a baseline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub input_files: Option<Box<RunSpec>>,
     /// The version of Swelkie.
     pub swelkie: String,
     /// A description of the host, such as `linux x86_64, 2 cores`.
@@ -630,6 +639,7 @@ impl Report {
             ineffective_kinds: BTreeMap::new(),
             milestones: Milestones::default(),
             links: Vec::new(),
+            baseline: None,
             run,
         }
     }

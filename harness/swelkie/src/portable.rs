@@ -20,6 +20,11 @@ pub(crate) fn portable(spec: &RunSpec, project: &Path) -> RunSpec {
     spec
 }
 
+/// Like [`portable`], for the project in the current directory.
+pub(crate) fn portable_here(spec: &RunSpec) -> RunSpec {
+    portable(spec, &std::env::current_dir().unwrap_or_default())
+}
+
 /// Replaces the paths of the node list, the topology and the fault schedule with their contents.
 fn embed_inputs(spec: &mut RunSpec) {
     if spec.nodes_file.is_some() {

@@ -221,7 +221,7 @@ fn spec() -> impl Strategy<Value = RunSpec> {
 fn parse(command: &str) -> RunSpec {
     let words = shell_words(command);
     match Cli::try_parse_from(words).map(|cli| cli.command) {
-        Ok(Command::Test(test)) => test.flags.spec,
+        Ok(Command::Test { test, .. }) => test.flags.spec,
         other => panic!("{command}\n{other:?}"),
     }
 }

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie::RunSpec;
-use swelkie::suite::{RunOutcome, RunResult, SuiteState, TestCase, Watcher, format_run_line};
+use swelkie::suite::{
+    RunOutcome, RunResult, Seeds, SuiteState, TestCase, Watcher, format_run_line,
+};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::exact_duration;
@@ -82,6 +84,7 @@ impl SuiteProgress {
     pub(crate) fn sweep(spec: &RunSpec, test: &TestCase, quiet: bool) -> SuiteProgress {
         let runs = match (test.len(), test.seeds.duration()) {
             (Some(1), _) => "1 run".to_owned(),
+            (Some(count), _) if matches!(test.seeds, Seeds::List(_)) => format!("{count} runs"),
             (Some(count), _) => format!("{count} runs with consecutive seeds"),
             (None, Some(duration)) => format!("consecutive seeds for {}", exact_duration(duration)),
             (None, None) => "consecutive seeds until interrupted".to_owned(),

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
-use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteBudget, SuiteFile, SuiteTest, TestCase};
+use swelkie::suite::{
+    self, BUILTIN_SUITES, Baseline, Seeds, SuiteBudget, SuiteFile, SuiteTest, TestCase,
+};
 use swelkie::{Faults, Harness, Keep, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::encoding::read_file;
@@ -15,9 +17,10 @@ use swelkie_store::NEVER_ANSWERING;
 
 use super::{SuiteArguments, project};
 use crate::arguments::RunnerArguments;
+use crate::baseline::Reference;
 use crate::error::{bail_usage, error_message, usage_error};
 use crate::flags::{TestFlags, stray_word_help};
-use crate::runner::{Suite, plan_test};
+use crate::runner::Suite;
 use crate::terminal;
 
 /// The maximum number of tests that a note names.
@@ -111,12 +114,13 @@ pub(super) fn assemble(
         note_kept_options(&selected, &flags.spec);
     }
 
+    let reference = arguments.baseline.read()?;
     let mut cases = Vec::new();
     let mut budgets = Vec::new();
-    let mut random_seed = None;
+    let mut random_seed = reference.earlier().map(Baseline::any_seed);
     for suite in suites {
         let first = cases.len();
-        for case in suite.plan(arguments, &mut random_seed, harness)? {
+        for case in suite.plan(arguments, &reference, &mut random_seed, harness)? {
             cases.push(TestCase {
                 name: suite.full_name(&case.name),
                 needs: case.needs.map(|index| first + index),
@@ -131,6 +135,10 @@ pub(super) fn assemble(
         {
             budgets.push(SuiteBudget { tests, limit });
         }
+    }
+
+    if let Some(baseline) = reference.earlier() {
+        baseline.pair_suite(&mut cases).map_err(usage_error)?;
     }
 
     let name = match arguments.suites.iter().unique().count() {
@@ -234,6 +242,7 @@ impl LoadedSuite {
     fn plan(
         &self,
         arguments: &SuiteArguments,
+        reference: &Reference,
         random_seed: &mut Option<u64>,
         harness: &Harness,
     ) -> Result<Vec<TestCase>> {
@@ -281,8 +290,9 @@ impl LoadedSuite {
             if seeds.count() != Some(1) || test.repeat > 1 {
                 test.spec.keep.get_or_insert(Keep::Failed);
             }
-            let (case, _) =
-                plan_test(&test.name, test.spec.clone(), seeds, harness).map_err(|error| {
+            let (case, _) = reference
+                .plan_test(&test.name, test.spec.clone(), seeds, harness)
+                .map_err(|error| {
                     let node = project_node.as_ref();
                     node.and_then(|node| project::explain(&error, node, &flags.spec))
                         .unwrap_or_else(|| self.locate(&error, index, flags))
@@ -299,6 +309,7 @@ impl LoadedSuite {
                 .collect();
             cases.push(TestCase {
                 needs,
+                open_seeds: test.open_seeds(base_seed),
                 originals: own_originals,
                 repeat: test.repeat,
                 expect: test.expect,

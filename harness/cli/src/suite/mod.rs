@@ -14,6 +14,7 @@ use clap::Args;
 
 use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
+use super::baseline::BaselineFlag;
 use super::flags::{TestFlags, list_only};
 use super::progress::SuiteProgress;
 use super::reporter::Reporter;
@@ -89,6 +90,8 @@ pub(crate) struct SuiteArguments {
     flags: TestFlags,
     #[command(flatten)]
     runner: RunnerArguments,
+    #[command(flatten)]
+    baseline: BaselineFlag,
 }
 
 /// Runs a suite. Returns the exit status.

@@ -379,7 +379,7 @@ fn log_section_escapes_its_title() {
 #[test]
 fn job_summary_escapes_node_output() {
     let case = Case::from_report("a", hostile_report());
-    let text = job_summary(&results(vec![case]), SUMMARY_LIMIT);
+    let text = job_summary(&results(vec![case]), &Default::default(), SUMMARY_LIMIT);
     let row = text
         .lines()
         .find(|line| line.starts_with("| ❌"))
@@ -405,7 +405,7 @@ fn job_summary_respects_its_size_limit() {
     let cases: Vec<Case> = (0..500).map(|_| failure.clone()).collect();
     let results = results(cases);
     for limit in [0, 300, 5_000, 100_000, SUMMARY_LIMIT] {
-        let text = job_summary(&results, limit);
+        let text = job_summary(&results, &Default::default(), limit);
         assert!(text.len() <= limit, "{} of {limit}", text.len());
         if !text.is_empty() {
             assert!(text.contains("more runs"), "{limit}: {text}");
@@ -421,7 +421,7 @@ fn job_summary_respects_its_size_limit() {
 fn expected_failure_is_not_counted_as_valid() {
     let mut case = Case::from_report("a", report(&["partition"], 1));
     case.expected = Expected::Met;
-    let text = job_summary(&results(vec![case]), SUMMARY_LIMIT);
+    let text = job_summary(&results(vec![case]), &Default::default(), SUMMARY_LIMIT);
     assert!(text.contains("\n1 as expected\n"), "{text}");
 }
 
@@ -429,7 +429,7 @@ fn expected_failure_is_not_counted_as_valid() {
 fn truncated_table_lists_failures_first() {
     let mut cases = vec![Case::from_report("a", report(&[], 1)); 300];
     cases.push(Case::from_report("a", report(&["partition"], 1)));
-    let text = job_summary(&results(cases), SUMMARY_LIMIT);
+    let text = job_summary(&results(cases), &Default::default(), SUMMARY_LIMIT);
     assert!(text.contains("300 valid, 1 invalid"), "{text}");
     let first = text
         .lines()
@@ -567,7 +567,7 @@ fn compacting_a_case_preserves_its_output() {
         let results = results(vec![case.clone()]);
         (
             junit(&results, &no_attachments),
-            job_summary(&results, SUMMARY_LIMIT),
+            job_summary(&results, &Default::default(), SUMMARY_LIMIT),
         )
     };
     assert_eq!(render(&compacted), render(&case));
@@ -584,7 +584,11 @@ fn summary_counts_unlisted_runs_and_leads_with_a_missing_shard() {
         reason: "interrupted".to_owned(),
         unlisted: 41,
     });
-    let summary = job_summary(&results(vec![skipped, missing.ci_case()]), SUMMARY_LIMIT);
+    let summary = job_summary(
+        &results(vec![skipped, missing.ci_case()]),
+        &Default::default(),
+        SUMMARY_LIMIT,
+    );
     assert!(
         summary.contains("**Did not finish:** 42 skipped\n"),
         "{summary}"

@@ -1,5 +1,6 @@
 //! Tests that finish quickly, because they mostly simulate built-in nodes or read stored runs.
 
+mod baseline;
 mod ci_formats;
 mod command_line;
 mod corners;

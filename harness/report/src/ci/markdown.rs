@@ -13,7 +13,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::{Case, CaseOutcome, Expected, Results, Status, truncate_bytes, truncate_chars};
-use crate::summary::{safe, summary};
+use crate::summary::{Overview, safe, summary};
 
 /// Maximum size of a step summary in bytes. GitHub discards a larger summary entirely.
 pub const SUMMARY_LIMIT: usize = 1 << 20;
@@ -28,11 +28,11 @@ const MAX_TITLE_HEADLINE_CHARS: usize = 300;
 const FOOTER_BYTES: usize = 200;
 
 /// Renders the job summary in at most `limit` bytes. Returns an empty string if even the table
-/// header does not fit.
+/// header does not fit. The `overview` comes before the runs.
 #[must_use]
-pub fn job_summary(results: &Results, limit: usize) -> String {
+pub fn job_summary(results: &Results, overview: &Overview, limit: usize) -> String {
     let mut out = BoundedText {
-        text: heading(results),
+        text: heading(results, overview, limit),
         limit,
         omitted: 0,
     };
@@ -127,8 +127,44 @@ impl BoundedText {
     }
 }
 
-/// Returns the title, the number of runs with each status, and the header of the table.
-fn heading(results: &Results) -> String {
+/// Renders `overview` in at most `limit` bytes.
+fn format_overview(overview: &Overview, limit: usize) -> String {
+    let mut out = BoundedText {
+        text: String::new(),
+        limit,
+        omitted: 0,
+    };
+    for sentence in &overview.sentences {
+        out.push(&format!("{}\n\n", escape_inline(sentence)));
+    }
+
+    for (index, row) in overview.rows.iter().enumerate() {
+        let cells: Vec<String> = row.iter().map(|cell| escape_inline(cell)).collect();
+        let mut text = format!("| {} |\n", cells.join(" | "));
+        if index == 0 {
+            let numbers = row.len().saturating_sub(overview.text_columns);
+            let rule = "|---".repeat(overview.text_columns) + &"|--:".repeat(numbers);
+            let _ = writeln!(text, "{rule}|");
+        }
+        out.push(&text);
+    }
+    for note in &overview.notes {
+        out.push(&format!("\n*{}*\n", escape_inline(note)));
+    }
+
+    let omitted = out.take_omitted();
+    if omitted > 0 {
+        out.push_note(&format!("\n… and {omitted} more lines.\n"));
+    }
+    if !out.text.is_empty() {
+        out.push_note("\n");
+    }
+    out.text
+}
+
+/// Returns the title, the number of runs with each status, the overview, and the header of the table
+/// of runs. The overview gets at most half of the `limit` in bytes.
+fn heading(results: &Results, overview: &Overview, limit: usize) -> String {
     let (unfinished, runs): (Vec<&Case>, Vec<&Case>) = results
         .cases
         .iter()
@@ -171,8 +207,9 @@ fn heading(results: &Results) -> String {
         counts.join(", ")
     };
 
+    let overview = format_overview(overview, limit / 2);
     format!(
-        "### Swelkie: {}\n\n{caveat}{tally}\n\n\
+        "### Swelkie: {}\n\n{caveat}{tally}\n\n{overview}\
          | | test | run | verdict | operations | messages per operation | time |\n\
          |---|---|---|---|--:|--:|--:|\n",
         escape_inline(&results.name)

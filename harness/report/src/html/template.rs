@@ -30,7 +30,8 @@ use super::metrics;
 use crate::counterexample::Cluster;
 use crate::page::{self, Additions, Badge, Fact, Page, PageKind, safe_line};
 use crate::show::timeline;
-use crate::summary::{describe_duration, format_fault_end};
+use crate::suite::baseline_section;
+use crate::summary::{baseline, describe_duration, format_fault_end};
 
 /// A table with more faults is collapsed.
 const MAX_OPEN_FAULTS: usize = 5;
@@ -111,6 +112,8 @@ fn summary(report: &Report, data: &ReportData) -> Markup {
             (metrics::early_stop(report))
             (Findings::of_run(report).causes())
         }
+        // The panel is too narrow for the table of changes, which is in the tab "Run".
+        @for sentence in report.baseline.iter().flat_map(baseline::sentences) { p { (sentence) } }
         (findings::last_logs(&report.run.last_logs))
         (findings::violations(report))
         (page::warnings(&warnings))
@@ -148,6 +151,7 @@ fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
     }
 
     let run = html! {
+        (baseline_section(report.baseline.as_ref()))
         (page::facts(&run_facts(report, data)))
         (page::section("result", "Result", metrics::key_metrics(report)))
         (faults(&report.faults))

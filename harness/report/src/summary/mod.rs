@@ -6,6 +6,7 @@
 //!
 //! Times are relative to the start of the run, as in `history.jsonl`.
 
+pub mod baseline;
 mod findings;
 pub(crate) mod metrics;
 pub mod style;
@@ -50,6 +51,19 @@ impl Detail {
     pub(crate) fn split<T>(self, items: &[T], max: usize) -> (&[T], &[T]) {
         items.split_at(items.len().min(self.limit(max)))
     }
+}
+
+/// Some sentences and a table about a group of runs. The texts are not escaped yet.
+#[derive(Clone, Debug, Default)]
+pub struct Overview {
+    /// The main findings.
+    pub sentences: Vec<String>,
+    /// A row of titles, followed by the other rows. It is empty if there is no table.
+    pub rows: Vec<Vec<String>>,
+    /// The number of columns at the left that contain text instead of numbers.
+    pub text_columns: usize,
+    /// The explanations below the table.
+    pub notes: Vec<String>,
 }
 
 /// Renders the summary of a run without line wrapping. The result ends with a newline.
@@ -103,6 +117,9 @@ fn render(
     detail: Detail,
 ) -> String {
     write_headline(&mut out, label, &report.headline);
+    if let Some(changes) = &report.baseline {
+        baseline::write_sentences(&mut out, changes);
+    }
     findings::write_causes(&mut out, report, detail);
     if detail == Detail::Full {
         findings::write_further_anomalies(&mut out, report);
@@ -111,6 +128,9 @@ fn render(
     findings::write_violations(&mut out, report, detail);
     findings::warnings(&mut out, &report.shown_warnings());
     findings::warnings(&mut out, &report.run.render_errors);
+    if let Some(changes) = &report.baseline {
+        baseline::write_table(&mut out, changes);
+    }
 
     out.blank_line();
     if detail == Detail::Brief {

@@ -83,6 +83,7 @@ pub(crate) fn valid() -> Report {
             ..Milestones::default()
         },
         links: Vec::new(),
+        baseline: None,
         run: RunInfo {
             command: "swelkie test -w broadcast --bin ./node --seed 7".into(),
             wall_s: 20.7,

@@ -19,6 +19,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use swelkie_analysis::check::{Requirements, Strictness};
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Source;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::NodeCommand;
@@ -29,6 +30,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::short;
 use swelkie_spec::{Keep, Key, RunSpec, TopologyChoice, UsageError};
+use swelkie_store::metric_catalog;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::topology::Topology;
@@ -38,6 +40,7 @@ use self::timeouts::Timeouts;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
+pub(crate) use assertions::limits_traffic;
 pub(crate) use builtin::{describe_saturated_sample, ignored_options, ignores_topology};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, command_lines, passed_variables, user_commands};
@@ -297,6 +300,13 @@ fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
         explicit.recovery_fixed = Some(true);
     }
     explicit
+}
+
+/// Returns the names and kinds of the metrics that a run of `spec` can report.
+pub(crate) fn catalog(spec: &RunSpec) -> Result<MetricCatalog, UsageError> {
+    let names: Vec<NodeId> = spec.nodes().into_iter().map(NodeId::from).collect();
+    let workload = build_workload(spec, labels::resolve(spec, &names)?)?;
+    Ok(metric_catalog(&*workload))
 }
 
 fn build_workload(spec: &RunSpec, labels: Option<Labels>) -> Result<Box<dyn Workload>, UsageError> {

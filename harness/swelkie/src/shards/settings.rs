@@ -106,6 +106,10 @@ impl Settings {
             self.add(format!("`seeds` of {owner}"), &test.seeds);
             self.add(format!("`repeat` of {owner}"), test.repeat);
             self.add(format!("`expect` of {owner}"), &test.expect);
+            if let Some(baseline) = &test.baseline {
+                let digest = digest(json!(baseline).to_string().as_bytes());
+                self.add(format!("the digest of the baseline of {owner}"), digest);
+            }
         }
     }
 

@@ -9,6 +9,7 @@ use serde::Serialize;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_protocol::text::counted;
 
+use super::baseline::{TestBaseline, relative_limits};
 use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestResults, format_seeds};
 
 /// The failed runs that share a kind of anomaly, displayed as `lost in 3 runs (seeds 4, 19, 33)`.
@@ -128,6 +129,17 @@ pub(super) fn named_warnings(
         };
         for line in own_lines {
             lines.push(format!("{}: {line}", test.test.name));
+        }
+    }
+
+    for TestResults { test, .. } in tests {
+        if matches!(test.baseline, Some(TestBaseline::New))
+            && relative_limits(&test.spec).next().is_some()
+        {
+            lines.push(format!(
+                "{}: the baseline lacks this test, so the limits that refer to it were not checked",
+                test.name
+            ));
         }
     }
 

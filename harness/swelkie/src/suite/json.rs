@@ -8,6 +8,10 @@ use swelkie_checkers::Metric;
 use swelkie_lab::interval::Confidence;
 
 use super::{Counts, Results, RunResult, TestResults, group_anomalies, warnings, worst};
+use crate::portable::portable_here;
+
+/// The version of the format.
+pub(super) const VERSION: u32 = 2;
 
 /// Returns the results with every run and the warnings of each test.
 #[must_use]
@@ -15,11 +19,15 @@ pub fn json(results: &Results) -> Value {
     let mut json = summary_json(results);
     for (index, test) in results.tests.iter().enumerate() {
         let entry = &mut json["tests"][index];
+        entry["spec"] = json!(portable_here(&test.test.spec));
         entry["warnings"] = warnings(test.runs).into();
         if let Some(gap) = test.gap() {
             entry["incomplete"] = gap.to_string().into();
         }
         entry["runs"] = test.runs.iter().map(run_json).collect();
+    }
+    if let Some(changes) = &results.baseline {
+        json["baseline"] = json!(changes);
     }
     json
 }
@@ -29,7 +37,7 @@ pub fn json(results: &Results) -> Value {
 pub fn summary_json(results: &Results) -> Value {
     let tests = results.tests.iter().map(|test| test_summary(test, results));
     let mut json = json!({
-        "version": 2,
+        "version": VERSION,
         "suite": results.name,
         "exit_status": results.exit_status,
         "counts": Counts::from_runs(results.runs()),
@@ -101,6 +109,10 @@ fn run_json(run: &RunResult) -> Value {
             .iter()
             .map(|(name, &metric)| (name.clone(), metric_json(metric)))
             .collect();
+        entry["figures"] = json!(summary.figures);
+        if summary.still_sending {
+            entry["still_sending"] = true.into();
+        }
         entry["run"] = json!({ "wall_s": summary.wall_s, "directory": summary.directory });
     } else if let Some(directory) = run.directory() {
         entry["run"] = json!({ "directory": directory });

@@ -18,6 +18,7 @@
 //! signal or a limit on wall time cuts the suite short.
 
 mod aggregate;
+mod baseline;
 mod builtin;
 mod cancellation;
 mod ci;
@@ -51,6 +52,10 @@ use swelkie_spec::RunSpec;
 use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
+pub use baseline::{
+    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, compare_run,
+    embed_input_files, verify_relative_limits,
+};
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
 pub use compare::{Ranking, RankingKind, RankingMetric, Setting};
@@ -96,6 +101,9 @@ pub struct TestCase {
     pub harness: Harness,
     /// The seeds to run.
     pub seeds: Seeds,
+    /// The part of `seeds` that a baseline may replace.
+    #[serde(skip)]
+    pub open_seeds: OpenSeeds,
     /// The number of runs per seed.
     pub repeat: u32,
     /// The runs that belong to this shard.
@@ -119,6 +127,9 @@ pub struct TestCase {
     /// which must come earlier in the suite. This test runs beside them, but is skipped if one of
     /// them fails for another reason than a missed limit.
     pub originals: Vec<usize>,
+    /// What the runs are compared with, if the command has `--baseline`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<TestBaseline>,
     /// For a contender of a comparison, the values that `--vary` has given to its parameters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<Setting>,
@@ -133,6 +144,7 @@ impl TestCase {
             seeds: Seeds::List(vec![spec.seed().0]),
             spec,
             harness: Harness::default(),
+            open_seeds: OpenSeeds::None,
             repeat: 1,
             stride: Stride::ALL,
             expect: Expectation::default(),
@@ -140,6 +152,7 @@ impl TestCase {
             budget: None,
             added: None,
             originals: Vec::new(),
+            baseline: None,
             settings: Vec::new(),
         }
     }
@@ -150,11 +163,15 @@ impl TestCase {
         // If the test expects a particular anomaly, run to the end by default. Another violation
         // could otherwise stop the run before the expected one occurs.
         let expects_kind = !self.expect.kinds.is_empty();
-        RunSpec {
+        let mut spec = RunSpec {
             seed: Some(Seed(seed)),
             run_to_end: self.spec.run_to_end.or(expects_kind.then_some(true)),
             ..self.spec.clone()
+        };
+        if let Some(baseline) = &self.baseline {
+            baseline.resolve_limits(&mut spec);
         }
+        spec
     }
 
     /// Returns the command that reproduces the run with `seed`.

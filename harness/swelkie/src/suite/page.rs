@@ -55,6 +55,7 @@ pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> Suit
         failed_rows: table.failed_rows,
         text_columns: table.text_columns,
         notes: table.notes,
+        baseline: results.baseline.clone(),
         failed: results.tests.iter().filter_map(failed_test).collect(),
         passed: results.tests.iter().filter_map(passed_test).collect(),
         skipped: results.tests.iter().filter_map(skipped_line).collect(),

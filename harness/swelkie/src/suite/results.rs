@@ -7,9 +7,10 @@ use itertools::Itertools as _;
 use swelkie_lab::interval::Proportion;
 use swelkie_report::summary::safe;
 use swelkie_store::ExitStatus;
+use swelkie_store::baseline::Changes;
 
 use super::aggregate::{named_warnings, no_fault_fired};
-use super::{Counts, RunResult, RunSummary, TestCase, exit_status};
+use super::{Counts, RunResult, RunSummary, TestCase, baseline, exit_status};
 use crate::shards::ShardProblem;
 
 /// The results of a suite, a sweep, a comparison or a hunt.
@@ -26,6 +27,8 @@ pub struct Results<'a> {
     pub wall: Duration,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: &'a [ShardProblem],
+    /// The changes since the baseline, if the command has one.
+    pub baseline: Option<Changes>,
 }
 
 /// The runs of one test.
@@ -99,6 +102,7 @@ impl<'a> Results<'a> {
         Results {
             name,
             suite,
+            baseline: baseline::compare(&tests),
             tests,
             exit_status,
             wall,

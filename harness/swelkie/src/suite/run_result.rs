@@ -7,13 +7,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::stats;
-use swelkie_checkers::{AnomalyKind, Metric, Validity};
+use swelkie_checkers::{AnomalyKind, Metric, Metrics, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::TestCase;
+use super::baseline::select_figures;
 use super::worst::tracked_metrics;
 
 /// The result of one run of a test, which may have been skipped.
@@ -155,6 +156,9 @@ pub struct RunSummary {
     pub maelstrom_rejections: Vec<String>,
     /// The metrics shown in the results table, by name.
     pub metrics: BTreeMap<String, Metric>,
+    /// The metrics that a baseline records.
+    #[serde(default)]
+    pub figures: Metrics,
     /// `true` if the messages per operation are only a lower bound. See [`Report::still_sending`].
     pub still_sending: bool,
     /// The number of client operations.
@@ -307,6 +311,7 @@ impl RunSummary {
             warnings: Warnings::from_report(&report),
             maelstrom_rejections,
             metrics: tracked_values(&report, test),
+            figures: select_figures(&report, &test.spec),
             still_sending: report.still_sending,
             operations,
             served_requests,
@@ -332,7 +337,7 @@ impl RunSummary {
 }
 
 /// Returns the number of anomalies of each kind.
-fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
+pub(super) fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for anomaly in &report.anomalies {
         *counts.entry(anomaly.kind.to_string()).or_insert(0) += anomaly.count();

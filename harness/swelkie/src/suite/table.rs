@@ -105,6 +105,9 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
             "  Every original test that ran has passed. What failed is Swelkie's addition (*).",
         );
     }
+    if let Some(changes) = &results.baseline {
+        summary::baseline::write_sentences(out, changes);
+    }
     for test in &results.tests {
         if let Some(gap) = test.gap() {
             out.wrapped(&format!("  {}: {gap}", short_name(test.test)), 4);
@@ -211,11 +214,17 @@ pub fn write_sweep(out: &mut SummaryWriter, results: &Results) {
     write_details(out, results);
 }
 
-/// Writes the verdict and, if it has anything to add, the scorecard.
+/// Writes the verdict, the scorecard if it has anything to add, and the changes since the baseline.
 fn write_overview(out: &mut SummaryWriter, results: &Results) {
     write_verdict(out, results);
-    if let Some(scorecard) = scorecard(results) {
+    let scorecard = scorecard(results);
+    if let Some(scorecard) = &scorecard {
         scorecard.write(out);
+    }
+    if let Some(changes) = &results.baseline {
+        summary::baseline::write_table(out, changes);
+    }
+    if scorecard.is_some() || results.baseline.is_some() {
         out.blank_line();
         write_seeds(out, results);
     }

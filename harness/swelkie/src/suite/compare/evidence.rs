@@ -191,12 +191,12 @@ fn share_is_lower(first: Proportion, second: Proportion) -> bool {
     other - own > CLEAR_STANDARD_ERRORS * variance.sqrt()
 }
 
-/// The figures of two contenders in their runs with the same seed.
+/// The figures of two runs with the same seed: of two contenders, or of a test and its baseline.
 #[derive(Clone, Copy)]
-struct Pair {
-    first: f64,
-    second: f64,
-    clear_factor: f64,
+pub(in crate::suite) struct Pair {
+    pub first: f64,
+    pub second: f64,
+    pub clear_factor: f64,
 }
 
 /// Returns `true` if the runs show that `first` has a lower `metric` than `second`.
@@ -216,7 +216,8 @@ pub(super) fn is_lower(
     first_is_lower(&pairs.collect::<Vec<Pair>>())
 }
 
-fn clear_factor(run: &RunSummary) -> f64 {
+/// Returns the factor by which a figure of `run` must differ to count without a statistical test.
+pub(in crate::suite) fn clear_factor(run: &RunSummary) -> f64 {
     if run.faults == FaultActivity::Fired || run.operations.total < FEW_OPERATIONS {
         CLEAR_FACTOR_IF_NOISY
     } else {
@@ -226,7 +227,7 @@ fn clear_factor(run: &RunSummary) -> f64 {
 
 /// Returns `true` if the first figure is lower by a large factor in every pair, or if a paired
 /// t-test shows that it is lower.
-fn first_is_lower(pairs: &[Pair]) -> bool {
+pub(in crate::suite) fn first_is_lower(pairs: &[Pair]) -> bool {
     // `Moments` holds integers, so the differences are counted in thousandths.
     const SCALE: f64 = 1e3;
 

@@ -6,7 +6,7 @@
 
 mod conclusion;
 mod display;
-mod evidence;
+pub(super) mod evidence;
 mod latency;
 mod limits;
 

@@ -11,7 +11,7 @@ use swelkie_spec::{Key, RunSpec};
 
 use super::keys::{Count, ExpectKey, PositiveSeconds, Repeat, SeedsKey, invalid_value};
 use crate::names;
-use crate::suite::{Expectation, Seeds, Stress};
+use crate::suite::{Expectation, OpenSeeds, Seeds, Stress};
 
 /// A test in a suite file.
 #[derive(Clone, Debug)]
@@ -47,6 +47,19 @@ impl SuiteTest {
         let first = base_seed?;
         let stressed = self.stress.seeds(first);
         Some(stressed.unwrap_or(consecutive(first, self.seed_count())))
+    }
+
+    /// Returns the part of the [seeds](SuiteTest::seeds) that neither the test nor `base_seed` sets.
+    #[must_use]
+    pub fn open_seeds(&self, base_seed: Option<u64>) -> OpenSeeds {
+        let has_count = self.seeds.is_some() && self.stress.duration.is_none();
+        if self.seeds(base_seed).is_some() {
+            OpenSeeds::None
+        } else if has_count || self.stress.count.is_some() {
+            OpenSeeds::First
+        } else {
+            OpenSeeds::All
+        }
     }
 
     /// Returns the seeds that the test sets, or `None` if they depend on the base seed.

@@ -1,0 +1,401 @@
+//! Command-line tests of `--baseline`, and of limits that refer to a baseline.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::common::{self, split_words, text};
+
+/// `flood-retry` acknowledges each message, and so sends twice as many as `flood`.
+const SUITE: &str = r#"
+[defaults]
+workload = "broadcast"
+builtin = "flood"
+sim = true
+time-limit = "3s"
+rate = 50
+latency = "50ms"
+
+[[test]]
+name = "cost"
+seeds = 3
+assert = ["net.servers.msgs-per-op <= baseline + 10%", "ops.ok >= baseline"]
+
+[[test]]
+name = "later"
+needs = "cost"
+node-count = 3
+"#;
+
+const TEST: &str = "test -w broadcast --sim --time-limit 3 --rate 50 --latency 50";
+
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Project {
+        let project = Project(tempfile::tempdir().unwrap());
+        project.write("ci.toml", SUITE);
+        project
+    }
+
+    /// Creates a project in which `base.json` is the baseline of `ci.toml`.
+    fn with_baseline() -> Project {
+        let project = Project::new();
+        project.save("suite ci.toml --baseline none --seed 7");
+        project
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn write(&self, name: &str, contents: &str) {
+        fs::write(self.path().join(name), contents).unwrap();
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path().join(name)).unwrap()
+    }
+
+    /// Runs a command that must exit with `status`. Returns its stdout, followed by its stderr.
+    #[track_caller]
+    fn run(&self, status: i32, line: &str) -> String {
+        let output = common::swelkie(self.path(), &split_words(line));
+        let all = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(status), "{line}\n{all}");
+        all
+    }
+
+    #[track_caller]
+    fn json(&self, line: &str) -> Value {
+        let output = common::swelkie(self.path(), &split_words(&format!("{line} --json")));
+        serde_json::from_slice(&output.stdout)
+            .unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
+    }
+
+    /// Saves the JSON of a command as `base.json`.
+    #[track_caller]
+    fn save(&self, line: &str) {
+        self.write("base.json", &self.json(line).to_string());
+    }
+}
+
+/// Asserts that `text` contains `expected`, however its lines are wrapped and its columns padded.
+#[track_caller]
+fn assert_says(text: &str, expected: &str) {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    assert!(
+        words.join(" ").contains(expected),
+        "expected `{expected}` in:\n{text}"
+    );
+}
+
+fn seeds(results: &Value) -> Vec<u64> {
+    let runs = results["tests"][0]["runs"].as_array().unwrap();
+    runs.iter()
+        .map(|run| run["seed"].as_u64().unwrap())
+        .collect()
+}
+
+#[test]
+fn unchanged_node_repeats_the_seeds_and_the_figures_of_the_baseline() {
+    let project = Project::with_baseline();
+    fs::remove_dir_all(project.path().join("store")).unwrap();
+
+    let summary = project.run(0, "suite ci.toml --baseline base.json");
+    assert_says(&summary, "The figures are the same as in the baseline.");
+    assert_eq!(
+        seeds(&project.json("suite ci.toml --baseline base.json")),
+        [7, 8, 9]
+    );
+}
+
+#[test]
+fn costlier_node_fails_the_suite_in_every_output() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --baseline base.json --builtin flood-retry";
+    let arguments = split_words(&format!("{line} --junit junit.xml --ci github"));
+    let mut command = common::command(project.path(), &arguments);
+    let output = command
+        .env("GITHUB_STEP_SUMMARY", "summary.md")
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(1));
+
+    let sentence = "Worse in cost: messages per operation +100%";
+    let message = "does not hold: changed by +100%, from";
+    let summary = text(&output.stdout);
+    assert_says(&summary, sentence);
+    assert_says(
+        &summary,
+        "The verdict in cost changed from Valid to INVALID (seeds 7, 8 and 9).",
+    );
+    assert_says(&summary, "+100% limit not met");
+    assert_says(&project.read("junit.xml"), message);
+    assert_says(&project.read("store/suite/ci-2/report.html"), sentence);
+    assert_says(&project.read("summary.md"), "| limit not met |");
+
+    let messages = &project.json(line)["baseline"]["tests"][0]["figures"][0];
+    assert_eq!(messages["trend"], "worse");
+    assert_eq!(
+        messages["current"],
+        2.0 * messages["baseline"].as_f64().unwrap()
+    );
+}
+
+#[test]
+fn stored_run_needs_no_baseline() {
+    let project = Project::with_baseline();
+    project.run(
+        1,
+        "suite ci.toml --baseline base.json --builtin flood-retry",
+    );
+    fs::remove_file(project.path().join("base.json")).unwrap();
+
+    let report: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+    let arguments = common::printed_arguments(report["run"]["command"].as_str().unwrap());
+    let output = common::swelkie(project.path(), &arguments);
+    assert_eq!(output.status.code(), Some(1));
+    assert_says(&text(&output.stdout), "changed by +100%");
+}
+
+#[test]
+fn forgotten_baseline_is_an_error() {
+    let project = Project::new();
+    let limit = "--builtin flood --assert 'ops.ok >= baseline'";
+    for line in [
+        "suite ci.toml".to_owned(),
+        format!("{TEST} {limit}"),
+        format!("{TEST} {limit} --test-count 2"),
+        format!("compare {limit}"),
+        format!("hunt -w broadcast {limit}"),
+    ] {
+        assert_says(&project.run(254, &line), "this limit needs a baseline");
+    }
+}
+
+#[test]
+fn first_baseline_still_checks_fixed_limits_and_names_of_metrics() {
+    let project = Project::new();
+    project.run(
+        1,
+        "suite ci.toml --baseline none --assert 'net.servers.msgs-per-op < 1'",
+    );
+    let error = project.run(
+        254,
+        "suite ci.toml --baseline none --assert 'ops.okk >= baseline'",
+    );
+    assert_says(&error, "did you mean `ops.ok`?");
+}
+
+#[test]
+fn limit_on_the_command_line_keeps_the_other_limits() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --baseline base.json --builtin flood-retry --only cost";
+    project.run(1, &format!("{line} --assert 'ops.fail <= baseline'"));
+    project.run(
+        1,
+        &format!("{line} --assert 'net.servers.msgs-per-op < 100'"),
+    );
+    project.run(
+        0,
+        &format!("{line} --assert 'net.servers.msgs-per-op < baseline + 150%'"),
+    );
+}
+
+#[test]
+fn other_conditions_are_refused_before_the_first_run() {
+    let project = Project::with_baseline();
+    project.write(
+        "faults.toml",
+        "fault = [{kind = 'partition', at = '1s', for = '1s'}]",
+    );
+    for (flags, expected) in [
+        (
+            "--node-count 9",
+            "--node-count is 9, but was 5 in the baseline",
+        ),
+        ("--rate 60", "--rate is 60, but was 50"),
+        (
+            "--nemesis partition",
+            "--nemesis is partition, but was not set",
+        ),
+        ("--faults faults.toml", "--faults is set, but was not set"),
+        ("--fifo", "--fifo is set"),
+        ("--recovery-fixed", "--recovery-fixed is set"),
+        ("--availability majority", "--availability is majority"),
+        ("--seed 100", "no result for seed 100, only for 7…9"),
+        ("--seed 8", "no result for seed 10"),
+        (
+            "--assert 'net.dropped <= baseline'",
+            "no value of net.dropped for seed 7",
+        ),
+    ] {
+        let line = format!("suite ci.toml --baseline base.json --store other {flags}");
+        assert_says(&project.run(254, &line), expected);
+    }
+    assert!(!project.path().join("other").exists());
+
+    let same = "--topology grid --concurrency 1n --recovery 10 --keep all --availability 50%";
+    project.run(0, &format!("suite ci.toml --baseline base.json {same}"));
+}
+
+#[test]
+fn test_that_the_baseline_lacks_is_new() {
+    let project = Project::with_baseline();
+    let extra = "[[test]]\nname = 'extra'\nassert = ['ops.ok > baseline']";
+    project.write("ci.toml", &format!("{SUITE}{extra}"));
+
+    let line = "suite ci.toml --baseline base.json";
+    assert_says(&project.run(0, line), "New since the baseline: extra.");
+    assert_says(&project.run(0, &format!("{line} -q")), "were not checked");
+}
+
+#[test]
+fn every_kind_of_result_serves_both_commands() {
+    let project = Project::with_baseline();
+    let test = format!("{TEST} --builtin flood");
+    project.write(
+        "run.json",
+        &project.json(&format!("{test} --store one")).to_string(),
+    );
+    project.write(
+        "sweep.json",
+        &project.json(&format!("{test} --test-count 2")).to_string(),
+    );
+    project.write("ci.toml", &SUITE.replace("seeds = 3", ""));
+
+    for baseline in [
+        "base.json",
+        "store/suite/ci-1",
+        "run.json",
+        "one/latest",
+        "sweep.json",
+    ] {
+        for command in [test.as_str(), "suite ci.toml"] {
+            let line =
+                format!("{command} --baseline {baseline} --assert 'net.servers.bytes == baseline'");
+            assert_says(&project.run(0, &line), "The figures are the same");
+        }
+    }
+
+    assert_eq!(
+        seeds(&project.json(&format!("{test} --baseline base.json"))),
+        [7, 8, 9]
+    );
+    assert_eq!(
+        seeds(&project.json(&format!("{test} --baseline base.json --test-count 2"))),
+        [7, 8]
+    );
+}
+
+#[test]
+fn json_of_a_run_contains_its_fault_schedule() {
+    let project = Project::new();
+    let schedule =
+        "network = {latency = '10ms'}\nfault = [{kind = 'partition', at = '1s', for = '1s'}]";
+    project.write("faults.toml", schedule);
+    let test = "test -w broadcast --builtin flood-retry --sim --time-limit 3 --seed 1 --faults faults.toml";
+    project.save(test);
+    fs::remove_dir_all(project.path().join("store")).unwrap();
+
+    let line = format!("{test} --baseline base.json");
+    project.write(
+        "faults.toml",
+        &format!("# A comment changes nothing.\n{schedule}"),
+    );
+    assert_says(&project.run(0, &line), "The figures are the same");
+    assert_says(&project.run(0, "show"), "The figures are the same");
+    assert_says(
+        &project.read("store/latest/report.html"),
+        "The figures are the same",
+    );
+
+    project.write("faults.toml", &schedule.replace("for = '1s'", "for = '2s'"));
+    assert_says(&project.run(254, &line), "--faults has other contents");
+}
+
+#[test]
+fn one_seed_shows_a_change_without_a_claim() {
+    let project = Project::new();
+    project.save(&format!("{TEST} --builtin flood --seed 1"));
+    let summary = project.run(
+        0,
+        &format!("{TEST} --builtin flood-retry --baseline base.json"),
+    );
+    assert_says(&summary, "+100% unclear");
+    assert!(!summary.contains("Worse: messages"), "{summary}");
+}
+
+#[test]
+fn cheaper_node_is_better_only_if_it_works() {
+    let project = Project::new();
+    project.save(&format!(
+        "{TEST} --builtin flood-retry --seed 1 --test-count 3"
+    ));
+
+    let summary = project.run(0, &format!("{TEST} --builtin flood --baseline base.json"));
+    assert_says(&summary, "Better: messages per operation -50%");
+
+    let summary = project.run(
+        1,
+        &format!("{TEST} --builtin broken-never-gossip --baseline base.json"),
+    );
+    assert_says(&summary, "The verdict changed from Valid to INVALID");
+    assert_says(&summary, "-100% not comparable");
+    assert!(!summary.contains("Better"), "{summary}");
+}
+
+#[test]
+fn merge_compares_the_runs_of_all_shards() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --only cost --builtin flood-retry --baseline base.json";
+    let whole = project.json(line);
+    project.run(1, &format!("{line} --shard 1/2 --store parts"));
+    project.run(1, &format!("{line} --shard 2/2 --store parts"));
+    assert_eq!(project.json("merge parts")["baseline"], whole["baseline"]);
+
+    project.run(1, &format!("{line} --shard 1/2 --store mixed"));
+    project.save("suite ci.toml --baseline none --seed 7 --builtin flood-retry");
+    project.run(0, &format!("{line} --shard 2/2 --store mixed"));
+    assert_says(
+        &project.json("merge mixed")["shard_problems"].to_string(),
+        "baseline",
+    );
+}
+
+#[test]
+fn unusable_baseline_gets_one_error() {
+    let project = Project::with_baseline();
+    let valid = project.read("base.json");
+    for (contents, expected) in [
+        (String::new(), "the file is empty"),
+        ("Passed: ci".to_owned(), "expected value at line 1 column 1"),
+        ("{}".to_owned(), "it has no results of tests"),
+        (valid[..100].to_owned(), "EOF while parsing"),
+        (
+            valid.replace("\"version\":2", "\"version\":3"),
+            "format version 3",
+        ),
+        (valid.replace("\"spec\"", "\"other\""), "an older Swelkie"),
+        (
+            valid.replace("\"ops.fail\":0", "\"ops.fail\":1e300"),
+            "no run can have measured",
+        ),
+    ] {
+        project.write("bad.json", &contents);
+        let error = project.run(254, "suite ci.toml --baseline bad.json");
+        assert_says(&error, "cannot use bad.json as a baseline");
+        assert_says(&error, expected);
+    }
+    assert_says(
+        &project.run(254, "suite ci.toml --baseline missing.json"),
+        "--baseline none",
+    );
+    assert_says(
+        &project.run(254, "suite ci.toml --baseline store"),
+        "neither the results.json",
+    );
+}

@@ -1,0 +1,249 @@
+//! Describes the changes since a baseline. The terminal, the HTML pages and GitHub's job summary all
+//! show the same sentences and the same table.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use swelkie_checkers::assertion::format_change;
+use swelkie_protocol::text::{counted, excerpt, list, three_digits};
+use swelkie_protocol::units::percent;
+use swelkie_store::KeyMetric;
+use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit};
+
+use super::{FAINT, Overview, SummaryWriter, validity_label};
+
+/// The length at which the names of tests and metrics are truncated.
+const MAX_NAME: usize = 48;
+/// The maximum number of seeds, or of new tests, that a sentence lists.
+const MAX_LISTED: usize = 5;
+
+/// Returns the sentences that say what has changed, with the bad news first.
+pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
+    let about = |test: &TestChanges| match changes.tests.len() {
+        1 => String::new(),
+        _ => format!(" in {}", excerpt(&test.name, MAX_NAME)),
+    };
+
+    let mut lines = Vec::new();
+    for test in &changes.tests {
+        let mut groups: BTreeMap<[&str; 2], BTreeSet<u64>> = BTreeMap::new();
+        for change in &test.verdicts {
+            let labels = [change.baseline, change.current].map(|verdict| validity_label(verdict).0);
+            groups.entry(labels).or_default().insert(change.seed);
+        }
+        for ([old, new], seeds) in groups {
+            let seeds: Vec<String> = seeds.iter().map(u64::to_string).collect();
+            let noun = if seeds.len() == 1 { "seed" } else { "seeds" };
+            let seeds = list(&seeds, MAX_LISTED);
+            lines.push(format!(
+                "The verdict{} changed from {old} to {new} ({noun} {seeds}).",
+                about(test)
+            ));
+        }
+    }
+    for claim in ["Worse", "Limit not met", "Changed", "Better"] {
+        for test in &changes.tests {
+            let figures = test
+                .figures
+                .iter()
+                .filter(|figure| claim_of(figure) == Some(claim));
+            let phrases: Vec<String> = figures.map(|figure| describe(figure, test)).collect();
+            if !phrases.is_empty() {
+                lines.push(format!("{claim}{}: {}.", about(test), phrases.join(", ")));
+            }
+        }
+    }
+    if lines.is_empty() {
+        lines.extend(describe_no_change(changes).map(str::to_owned));
+    }
+
+    let new_tests = changes.tests.iter().filter(|test| test.is_new);
+    let names: Vec<String> = new_tests
+        .map(|test| excerpt(&test.name, MAX_NAME))
+        .collect();
+    if !names.is_empty() {
+        lines.push(format!(
+            "New since the baseline: {}.",
+            list(&names, MAX_LISTED)
+        ));
+    }
+    lines
+}
+
+/// Returns the words that start the sentence about `figure`, if it gets one.
+fn claim_of(figure: &FigureChange) -> Option<&'static str> {
+    match figure.trend {
+        Trend::Worse => Some("Worse"),
+        _ if figure.missed_limit => Some("Limit not met"),
+        Trend::Changed => Some("Changed"),
+        Trend::Better => Some("Better"),
+        Trend::Same | Trend::Unclear | Trend::NotComparable => None,
+    }
+}
+
+/// Returns the sentence for results of which nothing can be claimed, if any were compared.
+fn describe_no_change(changes: &Changes) -> Option<&'static str> {
+    let figures = changes.tests.iter().flat_map(|test| &test.figures);
+    let trends: Vec<Trend> = figures.map(|figure| figure.trend).collect();
+    if trends.is_empty() {
+        None
+    } else if trends.contains(&Trend::NotComparable) {
+        Some("Some figures cannot be compared with the baseline.")
+    } else if !trends.contains(&Trend::Unclear) {
+        Some("The figures are the same as in the baseline.")
+    } else if changes.tests.iter().all(|test| test.paired_runs <= 1) {
+        Some("The figures differ from the baseline, but one seed is too few to rule out chance.")
+    } else {
+        Some("No clear difference from the baseline.")
+    }
+}
+
+/// Returns a phrase such as `bytes per operation +12%`.
+fn describe(figure: &FigureChange, test: &TestChanges) -> String {
+    let label = label(figure, test);
+    match percentage(figure) {
+        Some(change) => format!("{label} {change}"),
+        None => format!(
+            "{label} from {} to {}",
+            format_value(figure.baseline, figure.unit),
+            format_value(figure.current, figure.unit)
+        ),
+    }
+}
+
+fn percentage(figure: &FigureChange) -> Option<String> {
+    format_change(figure.baseline?, figure.current?)
+}
+
+fn label(figure: &FigureChange, test: &TestChanges) -> String {
+    match (
+        KeyMetric::find(&figure.metric, &test.workload),
+        figure.metric.as_str(),
+    ) {
+        (Some(metric), _) => metric.to_string(),
+        (None, "ops.latency.p50") => "median time to reply".to_owned(),
+        (None, "ops.latency.max") => "max time to reply".to_owned(),
+        (None, "availability") => "successful operations".to_owned(),
+        (None, name) => excerpt(name, MAX_NAME),
+    }
+}
+
+fn format_value(value: Option<f64>, unit: Unit) -> String {
+    match (value, unit) {
+        (None, _) => "–".to_owned(),
+        (Some(number), Unit::Number) => three_digits(number),
+        (Some(millis), Unit::Milliseconds) => format!("{} ms", three_digits(millis)),
+        (Some(share), Unit::Share) => percent(share),
+    }
+}
+
+/// Returns the sentences and the table. Their texts are safe to print on a terminal.
+#[must_use]
+pub fn overview(changes: &Changes) -> Overview {
+    let titles = ["test", "metric", "baseline", "now", "change", ""];
+    let mut rows = vec![Vec::from(titles.map(String::from))];
+    for test in &changes.tests {
+        // Only the first row of a test has its name.
+        let mut name = excerpt(&test.name, MAX_NAME);
+        if test.is_new {
+            let cells = [name.as_str(), "", "–", "", "", "new"];
+            rows.push(cells.map(String::from).into());
+        }
+        for figure in &test.figures {
+            rows.push(vec![
+                std::mem::take(&mut name),
+                label(figure, test),
+                format_value(figure.baseline, figure.unit),
+                format_value(figure.current, figure.unit),
+                percentage(figure).unwrap_or_default(),
+                remark(figure).to_owned(),
+            ]);
+        }
+    }
+
+    let mut text_columns = 2;
+    if changes.tests.len() == 1 {
+        text_columns = 1;
+        for row in &mut rows {
+            row.remove(0);
+        }
+    }
+    if rows.len() == 1 {
+        rows.clear();
+    }
+    Overview {
+        sentences: sentences(changes),
+        rows,
+        text_columns,
+        notes: notes(changes),
+    }
+}
+
+fn remark(figure: &FigureChange) -> &'static str {
+    match figure.trend {
+        _ if figure.missed_limit => "limit not met",
+        Trend::Same => "",
+        Trend::Unclear => "unclear",
+        Trend::Better => "better",
+        Trend::Worse => "worse",
+        Trend::Changed => "changed",
+        Trend::NotComparable => "not comparable",
+    }
+}
+
+fn notes(changes: &Changes) -> Vec<String> {
+    let tests = || changes.tests.iter();
+    let figures = || tests().flat_map(|test| &test.figures);
+    let shows = |trend| figures().any(|figure| figure.trend == trend && !figure.missed_limit);
+    let unpaired: u64 = tests().map(|test| test.unpaired_runs).sum();
+    let unpaired_runs = counted(unpaired, "run", "runs");
+
+    let notes = [
+        (
+            tests().any(|test| test.paired_runs > 1),
+            "each figure is the mean over a test's runs",
+        ),
+        (
+            shows(Trend::Unclear),
+            "unclear: the change is too small to tell, or could be chance; more seeds may decide it",
+        ),
+        (
+            shows(Trend::NotComparable),
+            "not comparable: a run has failed, or has not measured the whole figure",
+        ),
+        (
+            figures().any(|figure| figure.is_cut_short),
+            "a run ended while nodes were still sending; pass --recovery-fixed to count all messages",
+        ),
+        (
+            tests().any(|test| test.has_other_recovery),
+            "only one side has a fixed limit on messages, so only that side ran with --recovery-fixed",
+        ),
+        (
+            unpaired > 0,
+            &format!("left out: {unpaired_runs} that the baseline lacks"),
+        ),
+    ];
+    let applicable = notes.into_iter().filter(|(applies, _)| *applies);
+    applicable.map(|(_, note)| note.to_owned()).collect()
+}
+
+/// Writes the sentences of the [`overview`], as a continuation of the verdict.
+pub fn write_sentences(out: &mut SummaryWriter, changes: &Changes) {
+    for sentence in sentences(changes) {
+        out.wrapped(&format!("  {sentence}"), 4);
+    }
+}
+
+/// Writes the table of the [`overview`] as a paragraph.
+pub fn write_table(out: &mut SummaryWriter, changes: &Changes) {
+    let table = overview(changes);
+    if table.rows.is_empty() {
+        return;
+    }
+    out.blank_line();
+    out.table(table.text_columns, &table.rows);
+    for note in &table.notes {
+        out.wrapped(&out.paint(&format!("({note})"), FAINT), 1);
+    }
+    out.blank_line();
+}

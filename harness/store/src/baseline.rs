@@ -1,0 +1,92 @@
+//! The changes of a run or a suite since its baseline, as `--json` prints them.
+
+use serde::{Deserialize, Serialize};
+use swelkie_checkers::Validity;
+
+/// The comparison of all tests with a baseline.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Changes {
+    /// The tests, in display order.
+    pub tests: Vec<TestChanges>,
+}
+
+/// The comparison of one test with the baseline.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct TestChanges {
+    /// The name of the test.
+    pub name: String,
+    /// The name of its workload.
+    pub workload: String,
+    /// `true` if the baseline has no result for the test.
+    pub is_new: bool,
+    /// The number of runs that were compared with a run of the baseline.
+    pub paired_runs: u64,
+    /// The number of completed runs for which the baseline has no counterpart.
+    pub unpaired_runs: u64,
+    /// `true` if a limit on messages has fixed the length of the recovery on just one side.
+    pub has_other_recovery: bool,
+    /// The runs whose verdict has changed.
+    pub verdicts: Vec<VerdictChange>,
+    /// The compared metrics.
+    pub figures: Vec<FigureChange>,
+}
+
+/// A run whose verdict differs from that in the baseline.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct VerdictChange {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The verdict in the baseline.
+    pub baseline: Validity,
+    /// The verdict now.
+    pub current: Validity,
+}
+
+/// The change of one metric.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FigureChange {
+    /// The name of the metric.
+    pub metric: String,
+    /// The unit of both figures.
+    pub unit: Unit,
+    /// The mean over the paired runs of the baseline, or `None` if they did not measure it.
+    pub baseline: Option<f64>,
+    /// The mean over the paired runs now, or `None` if they did not measure it.
+    pub current: Option<f64>,
+    /// What the difference means.
+    pub trend: Trend,
+    /// `true` if a run ended while its nodes were still sending, so that it missed some messages.
+    pub is_cut_short: bool,
+    /// `true` if a run has missed a limit that refers to the baseline.
+    pub missed_limit: bool,
+}
+
+/// The unit of a [`FigureChange`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unit {
+    /// A count or a ratio.
+    Number,
+    /// A duration.
+    Milliseconds,
+    /// A fraction from 0 to 1.
+    Share,
+}
+
+/// The meaning of the difference between two figures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trend {
+    /// The figures are equal.
+    Same,
+    /// The difference is tiny, or chance could explain it.
+    Unclear,
+    /// The figure has clearly improved.
+    Better,
+    /// The figure has clearly deteriorated.
+    Worse,
+    /// The figure has clearly changed, but neither direction is better for this metric.
+    Changed,
+    /// A run lacks the figure, or the figure would mislead, because its run failed or was cut short.
+    NotComparable,
+}

@@ -1,0 +1,296 @@
+//! Works out how the figures and the verdicts of each test have changed since the baseline.
+
+use itertools::Itertools as _;
+use swelkie_checkers::Metric;
+use swelkie_checkers::assertion::Limit;
+use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
+use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit, VerdictChange};
+use swelkie_store::report::Report;
+
+use super::figures::{AVAILABILITY, read_gap, shown_metrics};
+use super::{RunFigures, TestBaseline, relative_limits};
+use crate::plan::catalog;
+use crate::suite::compare::evidence::{Pair, clear_factor, first_is_lower};
+use crate::suite::worst::tracked_metrics;
+use crate::suite::{RunSummary, TestCase, TestResults};
+
+/// The smallest change of a cost or a latency that is called better or worse, as a share of the old
+/// figure. A simulation has so little noise that a few seeds can agree on a trivial difference, such
+/// as one more digit in the ids of messages.
+const MIN_CHANGE: f64 = 0.02;
+
+/// A run and its counterpart in the baseline.
+struct PairedRun<'a> {
+    old: &'a RunFigures,
+    new: RunFigures,
+    /// The factor by which a figure must differ to count without a statistical test.
+    clear_factor: f64,
+}
+
+/// Compares `tests` with their baseline. Returns `None` if the command has none.
+pub(in crate::suite) fn compare(tests: &[TestResults]) -> Option<Changes> {
+    let changes = tests.iter().filter_map(|results| {
+        let runs = results.runs.iter();
+        let completed = runs.filter_map(|run| Some((RunFigures::of_run(run)?, run.summary()?)));
+        compare_test(results.test, completed)
+    });
+    let tests: Vec<TestChanges> = changes.collect();
+    (!tests.is_empty()).then_some(Changes { tests })
+}
+
+/// Compares the `report` of the only run of `test` with its baseline, if the test has one.
+#[must_use]
+pub fn compare_run(test: &TestCase, report: &Report) -> Option<Changes> {
+    if report.exit_status.is_interrupted() {
+        return None;
+    }
+    let summary = RunSummary::new(report.clone(), test, false);
+    let runs = [(RunFigures::of_report(report), &summary)];
+    let tests = vec![compare_test(test, runs.into_iter())?];
+    Some(Changes { tests })
+}
+
+fn compare_test<'a>(
+    test: &TestCase,
+    runs: impl Iterator<Item = (RunFigures, &'a RunSummary)>,
+) -> Option<TestChanges> {
+    let mut changes = TestChanges {
+        name: test.name.clone(),
+        workload: test.spec.workload().to_owned(),
+        ..TestChanges::default()
+    };
+    let earlier = match test.baseline.as_ref()? {
+        TestBaseline::First => return None,
+        TestBaseline::New => {
+            changes.is_new = true;
+            return Some(changes);
+        }
+        TestBaseline::Earlier {
+            runs,
+            has_other_recovery,
+        } => {
+            changes.has_other_recovery = *has_other_recovery;
+            runs
+        }
+    };
+
+    let mut pairs = Vec::new();
+    for (new, summary) in runs {
+        match RunFigures::find(earlier, new.seed, new.repetition) {
+            // A simulation that is repeated with the same seed is no further evidence.
+            _ if test.spec.sim() && new.repetition > 1 => {}
+            Some(old) => pairs.push(PairedRun {
+                old,
+                new,
+                clear_factor: clear_factor(summary),
+            }),
+            None => changes.unpaired_runs += 1,
+        }
+    }
+    changes.paired_runs = pairs.len() as u64;
+
+    for PairedRun { old, new, .. } in &pairs {
+        if let (Some(baseline), Some(current)) = (old.validity, new.validity)
+            && baseline != current
+        {
+            changes.verdicts.push(VerdictChange {
+                seed: new.seed,
+                baseline,
+                current,
+            });
+        }
+    }
+
+    // A test that Swelkie has added to a challenge has an unusual load, so its figures say little
+    // about the node. Show only those that the user has asked about.
+    let names = match test.added {
+        Some(_) => relative_limits(&test.spec)
+            .map(|limit| limit.name().to_owned())
+            .collect(),
+        None => shown_metrics(&test.spec),
+    };
+    let catalog = catalog(&test.spec).unwrap_or_default();
+    for name in names.iter().unique() {
+        let figure = Figure {
+            name,
+            test,
+            unit: unit(name, &catalog),
+            pairs: &pairs,
+        };
+        changes
+            .figures
+            .extend(figure.compare(changes.has_other_recovery));
+    }
+    Some(changes)
+}
+
+/// One metric in the paired runs of a test.
+struct Figure<'a> {
+    name: &'a str,
+    test: &'a TestCase,
+    unit: Unit,
+    pairs: &'a [PairedRun<'a>],
+}
+
+impl Figure<'_> {
+    /// Returns the change, or `None` if no run has measured the metric.
+    fn compare(&self, has_other_recovery: bool) -> Option<FigureChange> {
+        let name = self.name;
+        let values = self
+            .pairs
+            .iter()
+            .map(|pair| (pair.old.get(name), pair.new.get(name)));
+        // Average both sides over the same seeds, unless no seed has both figures.
+        let mut shown: Vec<_> = values
+            .clone()
+            .filter(|(old, new)| old.and(*new).is_some())
+            .collect();
+        if shown.is_empty() {
+            shown = values.clone().collect();
+        }
+        let baseline = mean(shown.iter().filter_map(|(old, _)| *old));
+        let current = mean(shown.iter().filter_map(|(_, new)| *new));
+        baseline.or(current)?;
+
+        // A count is cut short if the run ended while the nodes were still sending. It is then
+        // comparable only with a count that was cut short by the same rule.
+        let is_cut_short = name.starts_with("net.servers.")
+            && self
+                .pairs
+                .iter()
+                .any(|pair| pair.old.still_sending || pair.new.still_sending);
+        let has_gaps = values
+            .clone()
+            .any(|(old, new)| old.is_some() != new.is_some());
+        let trend = match baseline.zip(current) {
+            Some(_) if has_gaps || (is_cut_short && has_other_recovery) => Trend::NotComparable,
+            Some((old, new)) => self.trend(old, new),
+            None => Trend::NotComparable,
+        };
+
+        Some(FigureChange {
+            metric: name.to_owned(),
+            unit: self.unit,
+            baseline,
+            current,
+            trend,
+            is_cut_short,
+            missed_limit: self.pairs.iter().any(|pair| self.misses_limit(pair)),
+        })
+    }
+
+    /// Judges the change from the mean `old` to the mean `new`.
+    fn trend(&self, old: f64, new: f64) -> Trend {
+        let change = (new - old).abs();
+        if change == 0.0 {
+            return Trend::Same;
+        }
+        let has_risen = new > old;
+        if change < self.smallest_change(old) || !self.is_significant(has_risen) {
+            return Trend::Unclear;
+        }
+
+        // Nodes that fail, for example by losing values, can look cheap and fast. The side with the
+        // better figure must therefore have done its job in every run.
+        match self.prefers_higher().map(|higher| higher == has_risen) {
+            Some(true) if self.pairs.iter().all(|pair| pair.new.is_sound()) => Trend::Better,
+            Some(false) if self.pairs.iter().all(|pair| pair.old.is_sound()) => Trend::Worse,
+            Some(_) => Trend::NotComparable,
+            None => Trend::Changed,
+        }
+    }
+
+    /// Returns the smallest change from `old` that means anything.
+    fn smallest_change(&self, old: f64) -> f64 {
+        if self.name.contains(".stable-latency.") {
+            // Only reads show this latency, so it is no more precise than they are frequent.
+            let gap = read_gap(&self.test.spec);
+            let gaps = self.pairs.iter().filter_map(|pair| pair.old.get(&gap));
+            mean(gaps).unwrap_or(f64::INFINITY).max(old * MIN_CHANGE)
+        } else if self.unit == Unit::Share {
+            0.0
+        } else {
+            old * MIN_CHANGE
+        }
+    }
+
+    /// Returns `true` if chance does not explain that the figure has risen, or that it has fallen.
+    fn is_significant(&self, has_risen: bool) -> bool {
+        // The test rounds to thousandths, which is too coarse for a share.
+        let scale = if self.unit == Unit::Share { 100.0 } else { 1.0 };
+        // In real time, one stall of the machine can multiply a duration by any factor.
+        let is_erratic = !self.test.spec.sim() && self.unit == Unit::Milliseconds;
+
+        let pairs = self.pairs.iter().filter_map(|pair| {
+            let (old, new) = (pair.old.get(self.name)?, pair.new.get(self.name)?);
+            let (lower, higher) = if has_risen { (old, new) } else { (new, old) };
+            Some(Pair {
+                first: lower * scale,
+                second: higher * scale,
+                clear_factor: if is_erratic {
+                    f64::INFINITY
+                } else {
+                    pair.clear_factor
+                },
+            })
+        });
+        first_is_lower(&pairs.collect::<Vec<Pair>>())
+    }
+
+    /// Returns `true` if higher values are better, or `None` if neither direction is.
+    fn prefers_higher(&self) -> Option<bool> {
+        if self.unit == Unit::Share {
+            return Some(true);
+        }
+        if self.unit == Unit::Milliseconds || self.name.starts_with("net.servers.") {
+            return Some(false);
+        }
+
+        // For any other metric, the user's limits tell.
+        let spec = &self.test.spec;
+        let fixed = tracked_metrics(spec)
+            .into_iter()
+            .filter(|metric| metric.name == self.name);
+        let relative = relative_limits(spec).filter(|limit| limit.name() == self.name);
+        let limits = fixed
+            .filter_map(|metric| metric.limit)
+            .chain(relative.map(|limit| limit.margin()));
+        let bounds = limits.filter(|limit| limit.operator().starts_with(['<', '>']));
+        bounds.map(Limit::is_lower_bound).all_equal_value().ok()
+    }
+
+    /// Returns `true` if the new run of `pair` has missed a limit that refers to the baseline.
+    fn misses_limit(&self, pair: &PairedRun) -> bool {
+        // Limits refer to the first run with a seed.
+        let Some(TestBaseline::Earlier { runs, .. }) = &self.test.baseline else {
+            return false;
+        };
+        let old = RunFigures::find(runs, pair.new.seed, 1).and_then(|run| self.metric(run));
+        let (Some(old), Some(new)) = (old, self.metric(&pair.new)) else {
+            return false;
+        };
+        relative_limits(&self.test.spec)
+            .any(|limit| limit.name() == self.name && !limit.limit(old).holds_for(new))
+    }
+
+    fn metric(&self, run: &RunFigures) -> Option<Metric> {
+        let value = run.get(self.name)?;
+        Some(match self.unit {
+            Unit::Milliseconds => Metric::Duration((value * 1e6).round() as u64),
+            Unit::Number | Unit::Share => Metric::Number(value),
+        })
+    }
+}
+
+fn unit(name: &str, catalog: &MetricCatalog) -> Unit {
+    match catalog.find(name) {
+        Some(MetricKind::Duration) => Unit::Milliseconds,
+        _ if name == AVAILABILITY => Unit::Share,
+        _ => Unit::Number,
+    }
+}
+
+fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (sum, count) = values.fold((0.0, 0_u64), |(sum, count), value| (sum + value, count + 1));
+    (count > 0).then(|| sum / count as f64)
+}

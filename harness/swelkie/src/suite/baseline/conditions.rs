@@ -1,0 +1,142 @@
+//! Finds the options in which a test differs from its counterpart in a baseline.
+//!
+//! Every option is a condition of the test unless it is listed in [`FREE`]. A new option is
+//! therefore compared without any change here.
+
+use std::fmt;
+
+use itertools::Itertools as _;
+use serde_json::{Value, json};
+use swelkie_checkers::availability::Availability;
+use swelkie_protocol::text::short;
+use swelkie_spec::{Concurrency, Faults, Key, RunSpec, TopologyChoice};
+
+use crate::plan::limits_traffic;
+use crate::portable::portable_here;
+
+/// The options that may differ, besides those that only choose what is printed or kept.
+const FREE: &[Key] = &[
+    // The program under test, and how it is started.
+    Key::Bin,
+    Key::Builtin,
+    Key::Server,
+    Key::Args,
+    Key::Env,
+    Key::Cwd,
+    Key::Wrap,
+    // How the result is judged.
+    Key::Assert,
+    Key::Checker,
+    Key::Model,
+    Key::CheckerTimeout,
+    Key::RunToEnd,
+    Key::NoMessages,
+    // Runs are paired by their seed.
+    Key::Seed,
+];
+
+/// The conditions of a test in the baseline and now, each as a map from an option to its value.
+pub(super) struct Conditions {
+    old: Value,
+    new: Value,
+    /// `true` if a limit on messages has fixed the length of the recovery on just one side.
+    pub has_other_recovery: bool,
+}
+
+/// An option whose value differs. An option that is not set is `null`.
+#[derive(Debug)]
+pub(super) struct Difference {
+    key: Key,
+    old: Value,
+    new: Value,
+}
+
+impl Conditions {
+    pub(super) fn new(old: &RunSpec, new: &RunSpec) -> Conditions {
+        // A limit on messages implies `--recovery-fixed`, and limits may differ.
+        let is_implied = |spec: &RunSpec| spec.has_final_reads() && limits_traffic(spec);
+        let is_fixed = |spec: &RunSpec| spec.recovery().fixed || is_implied(spec);
+        let ignores_recovery = is_implied(old) || is_implied(new);
+        Conditions {
+            old: normalize(old, ignores_recovery),
+            new: normalize(new, ignores_recovery),
+            has_other_recovery: is_fixed(old) != is_fixed(new),
+        }
+    }
+
+    /// Iterates over the differences, starting with the most basic option.
+    pub(super) fn differences(&self) -> impl Iterator<Item = Difference> {
+        let all = Key::ALL.iter().map(|&key| Difference {
+            key,
+            old: self.old[key.name()].clone(),
+            new: self.new[key.name()].clone(),
+        });
+        all.filter(|difference| difference.old != difference.new)
+    }
+}
+
+/// Returns the conditions of `spec` in a form that does not depend on how they were written.
+fn normalize(spec: &RunSpec, ignores_recovery: bool) -> Value {
+    let mut spec = portable_here(spec);
+    for &key in FREE {
+        spec.unset(key);
+    }
+    spec.recovery_fixed.take_if(|_| ignores_recovery);
+    // A required share of operations is a limit, but `majority` adds a fault.
+    let has_majority = spec.availability().contains(&Availability::Majority);
+    spec.availability = has_majority.then(|| vec![Availability::Majority]);
+
+    // Spell out the defaults, as a stored run does for some of them.
+    spec.workload = Some(spec.workload().to_owned());
+    spec.set_nodes(spec.nodes());
+    spec.time_limit = Some(spec.time_limit());
+    spec.rate = Some(spec.rate());
+    spec.concurrency = Some(Concurrency::Clients(spec.clients()));
+    spec.topology = spec.topology();
+    spec.client_latency = Some(spec.client_latency());
+    spec.nemesis_interval = Some(spec.nemesis_interval());
+    spec.recovery = Some(spec.recovery().timeout);
+
+    // A fault schedule overrides `--latency`, and a stored run has the latency that was in effect.
+    let network = match &spec.faults {
+        Some(Faults::Schedule(schedule)) => schedule.document().network.as_ref(),
+        _ => None,
+    };
+    let scheduled_latency = network.and_then(|network| network.latency);
+    spec.set_latency(scheduled_latency.unwrap_or(spec.latency()));
+
+    if let Some(TopologyChoice::Json(text)) = &mut spec.topology
+        && let Ok(neighbors) = serde_json::from_str::<Value>(text)
+    {
+        *text = neighbors.to_string();
+    }
+    spec.drop_unused(|_| true);
+
+    let mut options = json!(spec);
+    if let Value::Object(options) = &mut options {
+        options.retain(|_, value| *value != json!(false) && *value != json!([]));
+    }
+    options
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let Difference { key, old, new } = self;
+        let (old, new) = (describe(old), describe(new));
+        // Two long values can have the same description.
+        if old == new {
+            return write!(f, "{key} has other contents than in the baseline");
+        }
+        write!(f, "{key} is {new}, but was {old} in the baseline")
+    }
+}
+
+fn describe(value: &Value) -> String {
+    match value {
+        Value::Null => "not set".to_owned(),
+        Value::Bool(_) | Value::Object(_) => "set".to_owned(),
+        Value::Number(number) => number.to_string(),
+        Value::String(text) => short(text),
+        Value::Array(items) => short(items.iter().map(describe).join(",")),
+    }
+}

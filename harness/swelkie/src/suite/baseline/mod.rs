@@ -1,0 +1,286 @@
+//! Compares results with earlier ones, the *baseline*.
+//!
+//! ```text
+//!   --json output ─┐                  ┌─► seeds, and the limits of each run ─► run ─┐
+//!   stored results ┴─► read ─► pair ──┤                                             ├─► changes
+//!                                     └─► TestCase::baseline ───────────────────────┘
+//! ```
+//!
+//! Each test carries its own part of the baseline. A shard therefore records that part with the
+//! test, and a merge needs no baseline.
+
+mod changes;
+mod conditions;
+mod figures;
+mod read;
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use swelkie_checkers::assertion::RelativeAssertion;
+use swelkie_protocol::Seed;
+use swelkie_protocol::text::short;
+use swelkie_spec::{Keep, Key, RunSpec, UsageError};
+
+use self::conditions::Conditions;
+use self::figures::RunFigures;
+use super::{Seeds, TestCase, format_seeds};
+use crate::plan::{Plan, catalog};
+
+pub(super) use changes::compare;
+pub use changes::compare_run;
+pub(super) use figures::select_figures;
+pub use read::{ReadBaselineError, embed_input_files};
+
+/// The results of an earlier command. They serialize as a subset of the JSON of a suite.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Baseline {
+    version: u32,
+    tests: Vec<EarlierTest>,
+}
+
+/// A test of a [`Baseline`].
+#[derive(Debug, Serialize, Deserialize)]
+struct EarlierTest {
+    name: String,
+    /// The options, in their [portable](crate::portable::portable) form.
+    spec: RunSpec,
+    /// The runs. [`Baseline::read`] keeps only the completed ones, and sorts them by seed.
+    runs: Vec<RunFigures>,
+}
+
+/// What a test is compared with.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TestBaseline {
+    /// Nothing, because the command is making a baseline.
+    First,
+    /// Nothing, because the baseline has no result for the test.
+    New,
+    /// The runs of the same test in the baseline.
+    Earlier {
+        /// The completed runs, sorted by seed and repetition.
+        runs: Vec<RunFigures>,
+        /// `true` if a limit on messages has fixed the length of the recovery on just one side.
+        has_other_recovery: bool,
+    },
+}
+
+/// The part of a test's seeds that the user has left open, and that a baseline supplies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OpenSeeds {
+    /// The user has chosen the seeds.
+    #[default]
+    None,
+    /// The user has chosen only the number of seeds.
+    First,
+    /// The user has chosen neither a seed nor a number of seeds.
+    All,
+}
+
+/// The reason why a test cannot be compared with the baseline.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot compare test `{}` with the baseline: {reason}", short(.test))]
+pub struct MismatchError {
+    test: String,
+    reason: Mismatch,
+}
+
+const REMAKE: &str = "make a new baseline with --baseline none --json";
+
+#[derive(Debug, thiserror::Error)]
+enum Mismatch {
+    #[error("{0}\nhelp: use the options of the baseline, or {REMAKE}")]
+    Conditions(conditions::Difference),
+    #[error(
+        "the baseline has no result for seed {seed}, only for {known}\n\
+         help: use the seeds of the baseline, or {REMAKE}"
+    )]
+    Seed { seed: u64, known: String },
+    #[error(
+        "the baseline has no value of {metric} for seed {seed}\n\
+         help: the limit may be newer than the baseline, or that run failed; {REMAKE}"
+    )]
+    Figure { metric: String, seed: u64 },
+    #[error(transparent)]
+    Plan(#[from] UsageError),
+}
+
+impl Baseline {
+    /// Pairs each of the `tests` of a suite with the baseline's test of the same name.
+    ///
+    /// # Errors
+    /// Returns an error if a test has other conditions than its counterpart, or if the baseline
+    /// lacks a figure that a limit refers to.
+    pub fn pair_suite(&self, tests: &mut [TestCase]) -> Result<(), MismatchError> {
+        // The output of `swelkie test` names its test after the workload. Unless the suite has a
+        // test of that name, the options tell which of its tests are meant.
+        if let [earlier] = &self.tests[..]
+            && earlier.name == earlier.spec.workload()
+            && tests.iter().all(|test| test.name != earlier.name)
+        {
+            let distances: Vec<usize> = tests.iter().map(|test| earlier.distance(test)).collect();
+            let nearest = distances.iter().min();
+            for (test, distance) in tests.iter_mut().zip(&distances) {
+                pair(test, (Some(distance) == nearest).then_some(earlier))?;
+            }
+            return Ok(());
+        }
+
+        for test in tests {
+            let earlier = self.tests.iter().find(|earlier| earlier.name == test.name);
+            pair(test, earlier)?;
+        }
+        Ok(())
+    }
+
+    /// Pairs the `test` of `swelkie test`, which has no name of its own, with the baseline's test
+    /// that has the same conditions. Among several, prefers one with the same program.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Baseline::pair_suite`].
+    pub fn pair_test(&self, test: &mut TestCase) -> Result<(), MismatchError> {
+        let nearest = self.tests.iter().min_by_key(|earlier| {
+            let has_other_program = earlier.spec.target() != test.spec.target();
+            (
+                earlier.runs.is_empty(),
+                earlier.distance(test),
+                has_other_program,
+            )
+        });
+        pair(test, nearest)
+    }
+
+    /// Returns a seed of the baseline. New tests start from it, so that all shards agree on theirs.
+    #[must_use]
+    pub fn any_seed(&self) -> u64 {
+        let mut runs = self.tests.iter().flat_map(|test| &test.runs);
+        runs.next().map_or(0, |run| run.seed)
+    }
+}
+
+/// Pairs `test` with `earlier`, or marks it as new if the baseline has no result for it.
+fn pair(test: &mut TestCase, earlier: Option<&EarlierTest>) -> Result<(), MismatchError> {
+    let Some(earlier) = earlier.filter(|earlier| !earlier.runs.is_empty()) else {
+        test.baseline = Some(TestBaseline::New);
+        return Ok(());
+    };
+    earlier.pair(test).map_err(|reason| MismatchError {
+        test: test.name.clone(),
+        reason,
+    })
+}
+
+impl EarlierTest {
+    /// Returns the number of conditions in which `test` differs from this one.
+    fn distance(&self, test: &TestCase) -> usize {
+        Conditions::new(&self.spec, &test.spec)
+            .differences()
+            .count()
+    }
+
+    fn pair(&self, test: &mut TestCase) -> Result<(), Mismatch> {
+        let conditions = Conditions::new(&self.spec, &test.spec);
+        if let Some(difference) = conditions.differences().next() {
+            return Err(Mismatch::Conditions(difference));
+        }
+
+        let known: BTreeSet<u64> = self.runs.iter().map(|run| run.seed).collect();
+        match (test.open_seeds, &mut test.seeds) {
+            (OpenSeeds::First, Seeds::Consecutive { first, .. }) => *first = self.runs[0].seed,
+            (OpenSeeds::All, seeds) => *seeds = Seeds::List(known.iter().copied().collect()),
+            _ => {}
+        }
+        test.spec.seed = test.seeds.get(0).map(Seed);
+        if test.len() != Some(1) {
+            test.spec.keep.get_or_insert(Keep::Failed);
+        }
+        self.check_seeds(test, &known)?;
+
+        test.baseline = Some(TestBaseline::Earlier {
+            runs: self.runs.clone(),
+            has_other_recovery: conditions.has_other_recovery,
+        });
+        // Plan the first run with its limits, which may conflict with other options.
+        Plan::with_harness(&test.spec_with_seed(test.spec.seed().0), &test.harness)?;
+        Ok(())
+    }
+
+    /// Checks that `test` shares a seed with this test, whose seeds are `known`, and that every one
+    /// of its runs has the figures that its limits refer to.
+    fn check_seeds(&self, test: &TestCase, known: &BTreeSet<u64>) -> Result<(), Mismatch> {
+        let missing = |seed| Mismatch::Seed {
+            seed,
+            known: format_seeds(known.iter().copied()),
+        };
+        let is_shared = |&seed: &u64| {
+            let position = test.seeds.position(seed);
+            position.and_then(|index| test.seeds.get(index)) == Some(seed)
+        };
+        if !known.iter().any(is_shared) {
+            return Err(missing(test.spec.seed().0));
+        }
+
+        for limit in relative_limits(&test.spec) {
+            // Even endless seeds soon reach one that the baseline lacks.
+            for seed in (0..).map_while(|index| test.seeds.get(index)) {
+                let run = RunFigures::find(&self.runs, seed, 1).ok_or_else(|| missing(seed))?;
+                if run.figures.get(limit.name()).is_none() {
+                    let metric = limit.name().to_owned();
+                    return Err(Mismatch::Figure { metric, seed });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl TestBaseline {
+    /// Turns the limits of `spec` that refer to the baseline into limits for the run with its seed.
+    /// Removes them if there is nothing to compare with.
+    pub fn resolve_limits(&self, spec: &mut RunSpec) {
+        if relative_limits(spec).next().is_none() {
+            return;
+        }
+        let earlier = match self {
+            TestBaseline::Earlier { runs, .. } => RunFigures::find(runs, spec.seed().0, 1),
+            TestBaseline::First | TestBaseline::New => None,
+        };
+        let mut figures = earlier.map(|run| run.figures.clone()).unwrap_or_default();
+        catalog(spec)
+            .unwrap_or_default()
+            .restore_kinds(&mut figures);
+
+        let mut resolved = Vec::new();
+        for text in spec.assertions() {
+            match (RelativeAssertion::parse(text), self) {
+                (Some(_), TestBaseline::First | TestBaseline::New) => {}
+                (Some(limit), _) if figures.0.contains_key(limit.name()) => {
+                    resolved.push(limit.resolve(figures.0[limit.name()]));
+                }
+                // Pairing has ruled out a missing figure. Planning would reject such a limit.
+                _ => resolved.push(text.clone()),
+            }
+        }
+        spec.assert = (!resolved.is_empty()).then_some(resolved);
+    }
+}
+
+/// Iterates over the limits of `spec` that refer to a baseline.
+pub(super) fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = RelativeAssertion> {
+    let texts = spec.assertions().iter();
+    texts.filter_map(|text| RelativeAssertion::parse(text))
+}
+
+/// Checks the metrics and the units of the limits of `spec` that refer to a baseline.
+///
+/// # Errors
+/// Returns an error if a metric is unknown, or a margin has the wrong unit.
+pub fn verify_relative_limits(spec: &RunSpec) -> Result<(), UsageError> {
+    for limit in relative_limits(spec) {
+        limit
+            .verify(&catalog(spec)?)
+            .map_err(|error| UsageError::invalid(Key::Assert, error))?;
+    }
+    Ok(())
+}

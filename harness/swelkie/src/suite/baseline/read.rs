@@ -1,0 +1,203 @@
+//! Reads a baseline from the `--json` output of a command or from stored results, and writes the
+//! file that makes a stored suite a baseline.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use swelkie_report::summary::safe;
+use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
+use swelkie_store::archive::{self, Archive};
+use swelkie_store::regular_file;
+use swelkie_store::report::{ParseError, Report};
+
+use super::{Baseline, EarlierTest, REMAKE, RunFigures};
+use crate::portable::portable_here;
+use crate::stored::stored_spec;
+use crate::suite::Results;
+use crate::suite::json::VERSION;
+
+/// The name of the baseline in the directory of a stored suite.
+const SUITE_FILE: &str = "baseline.json";
+
+/// The largest figure that a baseline may have. The test for chance would overflow beyond it.
+const MAX_FIGURE: f64 = 1e11;
+
+/// An error from [`Baseline::read`].
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {} as a baseline: {reason}", safe(&.path.to_string_lossy()))]
+pub struct ReadBaselineError {
+    path: PathBuf,
+    reason: Reason,
+}
+
+const EXPECTED: &str = "help: pass the --json output of `swelkie test` or `swelkie suite`, or the \
+                        directory of a run or a suite";
+
+#[derive(Debug, thiserror::Error)]
+enum Reason {
+    #[error("{0}\nhelp: to make a first baseline, pass --baseline none --json > baseline.json")]
+    Io(#[from] io::Error),
+    #[error(
+        "the file is empty\n\
+         help: the shell empties the file after `>` before Swelkie starts; {REMAKE}"
+    )]
+    Empty,
+    #[error("{}\n{EXPECTED}", safe(&.0.to_string()))]
+    Json(#[from] serde_json::Error),
+    #[error("it has no results of tests\n{EXPECTED}")]
+    NoResults,
+    #[error("it has neither the results.json of a run nor the {SUITE_FILE} of a suite\n{EXPECTED}")]
+    OtherDirectory,
+    #[error("{}", safe(&.0.to_string()))]
+    Report(#[from] ParseError),
+    #[error(transparent)]
+    Archive(#[from] archive::Error),
+    #[error("unsupported format version {0}, expected version {VERSION}")]
+    Version(u32),
+    #[error(
+        "it does not record the options of its tests\n\
+         help: an older Swelkie or another command has written it; {REMAKE}"
+    )]
+    NoOptions,
+    #[error("it does not contain the fault schedule or topology of its run\nhelp: {REMAKE}")]
+    NoInputs,
+    #[error("it has a figure that no run can have measured")]
+    Implausible,
+    #[error("none of its runs has finished\nhelp: {REMAKE}")]
+    Unfinished,
+}
+
+/// The fields that tell the results of a suite from those of a run.
+#[derive(Deserialize)]
+struct Outline {
+    version: Option<u32>,
+    spec: Option<IgnoredAny>,
+    tests: Option<Vec<Outline>>,
+}
+
+impl Baseline {
+    /// Reads a file that `--json` has written, or the directory of a stored run or suite.
+    ///
+    /// # Errors
+    /// Returns an error if `path` is none of these, or has no completed run.
+    pub fn read(path: &Path) -> Result<Baseline, ReadBaselineError> {
+        read(path).map_err(|reason| ReadBaselineError {
+            path: path.to_owned(),
+            reason,
+        })
+    }
+
+    /// Saves `results` in the `directory` of their page, so that it can serve as a baseline.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be written.
+    pub fn save(results: &Results, directory: &Path) -> io::Result<()> {
+        let tests = results.tests.iter().map(|results| EarlierTest {
+            name: results.test.name.clone(),
+            spec: portable_here(&results.test.spec),
+            runs: results.runs.iter().filter_map(RunFigures::of_run).collect(),
+        });
+        let baseline = Baseline {
+            version: VERSION,
+            tests: tests.collect(),
+        };
+        regular_file::write(&directory.join(SUITE_FILE), serde_json::to_vec(&baseline)?)
+    }
+}
+
+fn read(path: &Path) -> Result<Baseline, Reason> {
+    let mut baseline = if !path.is_dir() {
+        parse(InputFile::new(path).text()?)?
+    } else if path.join(SUITE_FILE).exists() {
+        parse(&regular_file::read_to_string(&path.join(SUITE_FILE))?)?
+    } else if path.join("results.json").exists() {
+        let run = Archive::open(path)?;
+        from_report(&run.report, stored_spec(&run))?
+    } else {
+        return Err(Reason::OtherDirectory);
+    };
+
+    for test in &mut baseline.tests {
+        test.runs.retain(|run| run.validity.is_some());
+        test.runs.sort_by_key(|run| (run.seed, run.repetition));
+    }
+    let runs = || baseline.tests.iter().flat_map(|test| &test.runs);
+    if runs().next().is_none() {
+        return Err(Reason::Unfinished);
+    }
+    let mut figures = runs().flat_map(|run| run.figures.0.values());
+    if figures.any(|figure| figure.as_f64().abs() > MAX_FIGURE) {
+        return Err(Reason::Implausible);
+    }
+    Ok(baseline)
+}
+
+fn parse(json: &str) -> Result<Baseline, Reason> {
+    if json.trim().is_empty() {
+        return Err(Reason::Empty);
+    }
+
+    let outline: Outline = serde_json::from_str(json)?;
+    match (outline.version, outline.tests) {
+        (Some(VERSION), Some(tests)) if tests.iter().all(|test| test.spec.is_some()) => {
+            Ok(serde_json::from_str(json)?)
+        }
+        (Some(VERSION), Some(_)) => Err(Reason::NoOptions),
+        (Some(version), Some(_)) => Err(Reason::Version(version)),
+        (Some(_), None) if outline.spec.is_some() => {
+            let report = Report::from_json(json.as_bytes())?;
+            from_report(&report, report.spec.clone())
+        }
+        _ => Err(Reason::NoResults),
+    }
+}
+
+/// Returns the baseline of a single run. `spec` is that of `report`, with paths that are valid here.
+fn from_report(report: &Report, mut spec: RunSpec) -> Result<Baseline, Reason> {
+    if !report.is_finished() || report.exit_status.is_interrupted() {
+        return Err(Reason::Unfinished);
+    }
+
+    if let Some(contents) = &report.run.input_files {
+        spec = contents.or(&spec);
+    }
+    // A stored run names its own copies of the input files. Any other run names the user's files,
+    // which may have changed since.
+    let names_originals = spec.no_store() && names_input_files(&spec);
+    let spec = portable_here(&spec);
+    if names_originals || names_input_files(&spec) {
+        return Err(Reason::NoInputs);
+    }
+
+    let test = EarlierTest {
+        name: spec.workload().to_owned(),
+        spec,
+        runs: vec![RunFigures::of_report(report)],
+    };
+    Ok(Baseline {
+        version: VERSION,
+        tests: vec![test],
+    })
+}
+
+fn names_input_files(spec: &RunSpec) -> bool {
+    matches!(spec.faults, Some(Faults::File(_)))
+        || matches!(spec.topology, Some(TopologyChoice::File(_)))
+}
+
+/// Adds the contents of the input files to the `report` of a run that has just finished, so that
+/// its JSON is enough for a baseline. Returns `false` if the run has no such files.
+pub fn embed_input_files(report: &mut Report) -> bool {
+    if !names_input_files(&report.spec) {
+        return false;
+    }
+    let spec = portable_here(&report.spec);
+    report.run.input_files = Some(Box::new(RunSpec {
+        faults: spec.faults,
+        topology: spec.topology,
+        ..RunSpec::default()
+    }));
+    true
+}
