@@ -149,6 +149,10 @@ pub struct Report {
     /// The traffic on each link between nodes and services.
     #[doc(hidden)]
     pub links: Vec<LinkReport>,
+    /// The traffic between nodes and services, by the `type` of the messages.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[doc(hidden)]
+    pub message_types: BTreeMap<String, MessageTotals>,
     /// The comparison with `--baseline`, if the run was the only one of its command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
@@ -303,6 +307,15 @@ pub struct LinkReport {
     pub src: String,
     /// The recipient.
     pub dest: String,
+    /// The number of messages.
+    pub messages: u64,
+    /// The total size of their bodies, in bytes.
+    pub bytes: u64,
+}
+
+/// The traffic of one type of message.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct MessageTotals {
     /// The number of messages.
     pub messages: u64,
     /// The total size of their bodies, in bytes.
@@ -639,6 +652,7 @@ impl Report {
             ineffective_kinds: BTreeMap::new(),
             milestones: Milestones::default(),
             links: Vec::new(),
+            message_types: BTreeMap::new(),
             baseline: None,
             run,
         }

@@ -13,6 +13,7 @@ mod inputs;
 mod limits;
 mod logging;
 mod maelstrom;
+mod message_types;
 mod new;
 mod outputs;
 mod propagation;

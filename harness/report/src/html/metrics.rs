@@ -7,7 +7,7 @@ use swelkie_checkers::{Metric, Metrics};
 use swelkie_store::report::Report;
 
 use crate::page::safe_line;
-use crate::summary::{format_metric, metrics};
+use crate::summary::{Detail, format_metric, message_types, metrics};
 
 /// Renders the numbers of the brief terminal summary.
 pub(crate) fn main_numbers(report: &Report) -> Markup {
@@ -34,9 +34,18 @@ fn definitions(facts: Vec<metrics::SummaryLine>) -> Markup {
 
 /// Renders the outcomes and latencies of each kind of operation.
 pub(crate) fn operations_table(all: &Metrics) -> Markup {
-    let operations = metrics::operations(all);
+    table(&metrics::operations(all))
+}
+
+/// Renders the messages and bytes between nodes for each type of message.
+pub(crate) fn message_types_table(report: &Report) -> Markup {
+    table(&message_types::table(report, Detail::Full))
+}
+
+/// Renders a row of headings and the further `rows`, each of which has a name and then numbers.
+fn table(rows: &[Vec<String>]) -> Markup {
     html! {
-        @if let Some((headings, rows)) = operations.split_first() {
+        @if let Some((headings, rows)) = rows.split_first() {
             table {
                 thead { tr { @for (column, head) in headings.iter().enumerate() { th.number[column > 0] scope="col" { (head) } } } }
                 tbody {

@@ -140,11 +140,15 @@ fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
         (metrics::operations_table(&report.metrics))
         (plots(&["latency", "clients"]))
     };
+    let network = html! {
+        (metrics::message_types_table(report))
+        (plots(&["links", "rates", "topology"]))
+    };
     tabs.extend([
         Tab::new("timeline", "Timeline", plots(&["diagram"])),
         Tab::new("values", "Values", plots(&values)),
         Tab::new("operations", "Operations", operations),
-        Tab::new("network", "Network", plots(&["links", "rates", "topology"])),
+        Tab::new("network", "Network", network),
     ]);
     if let Some(graph) = flame_graph(report, data) {
         tabs.push(Tab::new("flame", "Flame graph", graph));

@@ -8,6 +8,7 @@
 
 pub mod baseline;
 mod findings;
+pub(crate) mod message_types;
 pub(crate) mod metrics;
 pub mod style;
 
@@ -144,6 +145,11 @@ fn render(
             out.fact(label, &text);
         }
         findings::write_faults(&mut out, report, detail);
+        let types = message_types::table(report, detail);
+        if !types.is_empty() {
+            out.blank_line();
+            out.table(1, &types);
+        }
         out.blank_line();
     }
     write_footer(&mut out, report, detail);

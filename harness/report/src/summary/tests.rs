@@ -83,6 +83,7 @@ pub(crate) fn valid() -> Report {
             ..Milestones::default()
         },
         links: Vec::new(),
+        message_types: Default::default(),
         baseline: None,
         run: RunInfo {
             command: "swelkie test -w broadcast --bin ./node --seed 7".into(),

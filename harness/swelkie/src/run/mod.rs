@@ -23,9 +23,9 @@ use swelkie_analysis::check::{self, CheckResult};
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::programs::is_compiled;
-use swelkie_engine::{Config, EndReason, ViolationKind};
+use swelkie_engine::{Config, EndReason, ViolationKind, Volume};
 use swelkie_spec::RunSpec;
-use swelkie_store::report::{Reason, Report, RouteDoubt, WarningKind};
+use swelkie_store::report::{MessageTotals, Reason, Report, RouteDoubt, WarningKind};
 use swelkie_store::store::Store;
 use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::{debug, info, info_span};
@@ -308,6 +308,10 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.assertions = outcome.assertions.outcomes().cloned().collect();
     report.served_requests = check::served_requests(&outcome);
     report.links = check::links(&outcome);
+    for (name, Volume { messages, bytes }) in outcome.traffic.message_types() {
+        let totals = MessageTotals { messages, bytes };
+        report.message_types.insert(name.to_owned(), totals);
+    }
     report.run.left_topology = check::left_topology(&outcome);
     report.ineffective_kinds = check::ineffective_kinds(&outcome, &resolved.requirements);
     report.milestones = outcome.milestones;
