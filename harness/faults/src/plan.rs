@@ -56,6 +56,13 @@ pub struct NetworkPlan {
 }
 
 impl NetworkPlan {
+    /// Returns `true` if some links drop every message for the whole run.
+    #[must_use]
+    pub fn has_total_loss(&self) -> bool {
+        let mut conditions = self.permanent.iter();
+        conditions.any(|condition| condition.fault == LinkFault::Loss(1.0))
+    }
+
     /// Drops messages between nodes with this `probability`, as `loss` in `[network]` does.
     pub fn add_loss(&mut self, probability: f64, cluster: &Participants) {
         let loss = LinkFault::Loss(probability);

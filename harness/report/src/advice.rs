@@ -14,6 +14,10 @@ pub fn for_cause(report: &Report, cause: &Cause) -> Option<&'static str> {
         return None;
     }
     Some(match cause.reason? {
+        Reason::NotRetried | Reason::TooLate if report.run.has_total_loss => {
+            "links with a loss of 100% never deliver a message, however often it is sent. Lower \
+             the loss, or use a partition, which heals."
+        }
         Reason::NotRetried => {
             "dropped messages are resent too late, or never. Resend each value until it is \
              acknowledged, or let the nodes regularly ask each other for missing values."

@@ -455,6 +455,9 @@ pub struct RunInfo {
     /// `loss 1% between nodes`. They come from `--loss`, or from the schedule's `[network]` table.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub link_conditions: Vec<String>,
+    /// `true` if one of those conditions is a loss of 100%.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_total_loss: bool,
     /// The start time, in UTC.
     pub started: String,
     /// The nanoseconds by which the start followed `started`, which has only whole seconds.

@@ -199,3 +199,25 @@ fn empty_list_of_nodes_is_refused() {
     assert_eq!(run.status, 254, "{run}");
     assert!(run.stderr.contains("the file is empty"), "{run}");
 }
+
+#[test]
+fn total_loss_is_not_blamed_on_the_node() {
+    let project = Project::new();
+    project.write(
+        "cut.toml",
+        "[[network.link]]\ntargets = 'n0'\nloss = '100%'\n",
+    );
+    for node in ["flood", "flood-retry"] {
+        for loss in ["--loss 100%", "--faults cut.toml"] {
+            let run = project.run(&format!(
+                "test -w broadcast --builtin {node} --sim --time-limit 3 --seed 1 --no-store {loss}"
+            ));
+            assert!(
+                run.stdout
+                    .contains("likely cause: links with a loss of 100%"),
+                "{run}"
+            );
+            assert!(!run.stdout.contains("Gossip more often"), "{run}");
+        }
+    }
+}

@@ -313,6 +313,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
         report.message_types.insert(name.to_owned(), totals);
     }
     report.run.left_topology = check::left_topology(&outcome);
+    report.run.has_total_loss = resolved.faults.plan.network.has_total_loss();
     report.ineffective_kinds = check::ineffective_kinds(&outcome, &resolved.requirements);
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
