@@ -222,6 +222,7 @@ fn run_and_report(
         None => Ok(()),
     };
     runner.publish_ranking(&ranking, suite.page_store())?;
+    crate::stale::warn_if_outdated(suite.specs());
     let status = runner.finish(&ranking.results)?;
     csv_result?;
     Ok(status)

@@ -1,5 +1,5 @@
-//! Warns after a failed test if the program is older than its sources, because the user may have
-//! forgotten to rebuild it.
+//! Warns after a test if the program is older than its sources, because the user may have forgotten
+//! to rebuild it.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::time::SystemTime;
 
-use swelkie::{ExitStatus, RunSpec};
+use swelkie::RunSpec;
 use swelkie_report::shell::quote;
 use swelkie_store::paths::relative_to_current_dir;
 
@@ -29,20 +29,11 @@ const MANIFESTS: [(&str, &[&str]); 4] = [
 /// a deep and large directory, such as the store.
 const MAX_DEPTH: usize = 3;
 
-/// If `status` is a failure or inconclusive, warns about each program of `specs` that is older than
-/// one of its sources.
+/// Warns about each program of `specs` that is older than one of its sources.
 ///
-/// Only the first call with such a status can warn, because `--shrink` runs the same programs
-/// again.
-pub(crate) fn warn_after_failure<'a>(
-    status: ExitStatus,
-    specs: impl IntoIterator<Item = &'a RunSpec>,
-) {
+/// Only the first call can warn, because `--shrink` runs the same programs again.
+pub(crate) fn warn_if_outdated<'a>(specs: impl IntoIterator<Item = &'a RunSpec>) {
     static ONCE: Once = Once::new();
-    if !matches!(status, ExitStatus::Failure | ExitStatus::Inconclusive) {
-        return;
-    }
-
     ONCE.call_once(|| {
         // A server is left out, because it is rarely built from the sources around it.
         let mut programs = BTreeSet::new();

@@ -73,8 +73,8 @@ fn run_and_report(
     }
 
     let result = run_with_seeds(arguments, &spec, reference, &harness, reporter);
-    if let Ok(status) = result {
-        crate::stale::warn_after_failure(status, [&spec]);
+    if result.is_ok() {
+        crate::stale::warn_if_outdated([&spec]);
     }
     if harness.maelstrom_files && !arguments.runner.dry_run {
         finish_as_maelstrom(arguments, &spec, &result)?;

@@ -182,7 +182,7 @@ fn run_and_report(
     // verdict.
     results.exit_status = report.exit_status();
     let status = publish(&report, &results, &spec, harness, runner)?;
-    crate::stale::warn_after_failure(status, [&spec]);
+    crate::stale::warn_if_outdated([&spec]);
     Ok(status)
 }
 

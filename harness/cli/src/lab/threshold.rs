@@ -220,13 +220,15 @@ impl ThresholdArguments {
             environment::note_shim([&spec]);
         }
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-        curves::run(
+        let status = curves::run(
             questions.map(Curve::new).collect(),
             &program,
             baseline.seed,
             &format!("threshold-{stem}-{vary}"),
             flags,
-        )
+        );
+        crate::stale::warn_if_outdated([&spec]);
+        status
     }
 
     /// Returns an experiment that consists of the search for a strategy.

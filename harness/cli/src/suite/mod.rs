@@ -129,7 +129,7 @@ fn run_and_report(
             out.line("To also check for data races, such as a missing mutex, build with `go build -race`.");
         }
     })?;
-    stale::warn_after_failure(results.exit_status, suite.specs());
+    stale::warn_if_outdated(suite.specs());
     runner.finish(&results)
 }
 

@@ -74,7 +74,7 @@ fn runs_and_binaries_are_ignored_unless_the_project_has_its_own_list() {
 }
 
 #[test]
-fn failure_mentions_a_source_that_is_newer_than_the_binary() {
+fn any_verdict_mentions_a_source_that_is_newer_than_the_binary() {
     let project = Project::new();
     project.run("new . --language go");
 
@@ -88,9 +88,19 @@ fn failure_mentions_a_source_that_is_newer_than_the_binary() {
     let binary = fs::File::open(project.path("node")).unwrap();
     binary.set_modified(SystemTime::UNIX_EPOCH).unwrap();
 
-    for command in ["suite glomers/1", "test -w echo --bin ./node"] {
-        let run = project.run(&format!("{command} --no-store"));
-        assert_eq!(run.status, 1, "{run}");
+    // With the arguments `node echo`, the same program passes.
+    let short = "-w echo --bin ./node --node-count 1 --time-limit 0.2 --rate 100 --no-store";
+    for (command, status) in [
+        ("suite glomers/1 --no-store".to_owned(), 1),
+        (format!("test {short}"), 1),
+        (format!("test {short} -- node echo"), 0),
+        (
+            format!("compare {short} --builtin echo --test-count 1 -- node echo"),
+            0,
+        ),
+    ] {
+        let run = project.run(&command);
+        assert_eq!(run.status, status, "{run}");
         assert!(run.stderr.contains(".go is newer than "), "{run}");
     }
 }
