@@ -14,6 +14,7 @@ use swelkie_checkers::set::Duplicates;
 use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
 use swelkie_network::Latency;
+use swelkie_protocol::units::split_duration;
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 
 use crate::syntax::{
@@ -486,8 +487,8 @@ impl RunSpec {
             .last()
             .and_then(|text| text.to_str())
             .unwrap_or_default();
-        let (mean, distribution) = match (key, text.trim().split_once(char::is_whitespace)) {
-            (Key::Latency, Some((mean, rest))) if MILLIS.parse(texts).is_err() => (
+        let (mean, distribution) = match (key, split_duration(text)) {
+            (Key::Latency, (mean, rest)) if !rest.is_empty() => (
                 Some(MILLIS.parse(&[mean.into()])?),
                 DISTRIBUTION.parse(&[rest.into()])?,
             ),

@@ -157,7 +157,7 @@ fn latencies_may_have_a_space_before_their_unit() {
         let schedule = format!("fault = [{{ kind = 'slow', delay = '200{space}ms uniform' }}]");
         project.write("faults.toml", &schedule);
         let run = project.run(&format!(
-            "test {FLOOD} --faults faults.toml --latency '1s normal(sd=5{space}ms)' \
+            "test {FLOOD} --faults faults.toml --latency '1{space}s normal(sd=5{space}ms)' \
              --client-latency '2{space}ms' --dry-run"
         ));
         assert_eq!(run.status, 0, "{run}");
