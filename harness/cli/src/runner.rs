@@ -167,10 +167,13 @@ fn describe_seeds(test: &TestCase) -> String {
     if is_endless {
         return format!("seeds starting at {}", seeds.next().unwrap_or_default());
     }
-    format!(
-        "seeds {}",
-        suite::format_seeds(seeds.dedup().take(MAX_LISTED))
-    )
+
+    let mut distinct = seeds.dedup();
+    let listed = suite::format_seeds(distinct.by_ref().take(MAX_LISTED));
+    match distinct.next() {
+        Some(_) => format!("seeds {listed} and so on"),
+        None => format!("seeds {listed}"),
+    }
 }
 
 /// Runs a [`Suite`] and reports its results.

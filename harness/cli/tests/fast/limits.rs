@@ -179,6 +179,13 @@ fn counts_beyond_their_limits_are_refused() {
 }
 
 #[test]
+fn dry_run_says_that_it_has_not_listed_all_seeds() {
+    let line = "test -w echo --builtin echo --sim --seed 1 --test-count 5000 --dry-run";
+    let run = Project::new().run(line);
+    assert!(run.stdout.contains("seeds 1…1000 and so on"), "{run}");
+}
+
+#[test]
 fn stored_options_are_read_although_they_are_beyond_the_limits() {
     let stored = r#"{"node-count": 20000, "key-count": 1000000, "loss": "100%"}"#;
     let spec: swelkie::RunSpec = serde_json::from_str(stored).unwrap();
