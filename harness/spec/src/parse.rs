@@ -37,7 +37,7 @@ const MAX_STORED_NODES: usize = 100_000;
 /// The maximum number of clients. A larger number is almost certainly a typo.
 const MAX_CLIENTS: usize = 1_000_000;
 /// The maximum number of parallel jobs, each of which has a thread.
-const MAX_JOBS: usize = 4096;
+pub const MAX_JOBS: usize = 4096;
 /// The valid start dates, which are the years 1971 to 2199, in seconds since 1970. This range
 /// leaves room for clock faults in a signed 64-bit count of nanoseconds.
 const DATES: Range<u64> = 31_536_000..7_258_118_400;

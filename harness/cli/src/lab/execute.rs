@@ -18,6 +18,7 @@ use swelkie_lab::threshold::{Outcome, Threshold};
 use swelkie_protocol::Seed;
 use swelkie_protocol::units::short_duration;
 use swelkie_report::summary::safe;
+use swelkie_spec::parse::MAX_JOBS;
 
 use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, ResultFiles, report_results, task_count};
@@ -33,8 +34,10 @@ const INTERRUPTED: ExitStatus = ExitStatus::Interrupted {
 
 /// Checks `flags`, and installs the signal handlers.
 pub(super) fn start(flags: &RunFlags) -> Result<Signals> {
-    if flags.jobs == Some(0) {
-        bail_usage!("--jobs 0: expected at least 1 thread");
+    if let Some(jobs) = flags.jobs
+        && !(1..=MAX_JOBS).contains(&jobs)
+    {
+        bail_usage!("--jobs {jobs}: expected from 1 to {MAX_JOBS} threads");
     }
     let signals = Signals::install()?;
     if !swelkie_lab::IS_OPTIMIZED && !flags.common.quiet {

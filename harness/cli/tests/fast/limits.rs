@@ -168,6 +168,7 @@ fn counts_beyond_their_limits_are_refused() {
         ),
         (flood, "--concurrency 4000000000", "at most 1000000"),
         (flood, "--stress-count 2 --jobs 4000000000", "at most 4096"),
+        ("lab run", "sparse --jobs 4000000000", "1 to 4096"),
         ("suite", "suite.toml", "1 to 100000"),
         ("lab run", "lab.toml", "more than 100000"),
         ("lab run", "dense.toml", "limit is 30000000"),
