@@ -14,6 +14,7 @@ use crate::build_watch::BuildWatch;
 use crate::environment::Environment;
 use crate::inputs::StoredInputs;
 use crate::interrupt::Interrupt;
+use crate::maelstrom::maelstrom_switches;
 
 /// The settings that all runs share, such as the [`Registry`] with your own nodes.
 ///
@@ -118,12 +119,21 @@ impl Harness {
             variables.extend(spec.env.into_iter().flatten());
             spec.env = Some(variables);
         }
-        // Give the number of nodes, because `maelstrom test` would otherwise choose other names than
-        // the command that has planned this run, such as `maelstrom suite`.
-        if is_maelstrom_alias(&self.program) && !spec.specifies_nodes() {
-            spec.node_count = Some(spec.nodes().len());
+
+        // `maelstrom test` has other defaults than the command that may have planned this run, such
+        // as `maelstrom suite`. Give the number of nodes, and turn off what the run did not use.
+        let mut switched_off = Vec::new();
+        if is_maelstrom_alias(&self.program) {
+            if !spec.specifies_nodes() {
+                spec.node_count = Some(spec.nodes().len());
+            }
+            for (key, switch) in maelstrom_switches(&mut spec) {
+                if *switch != Some(true) {
+                    switched_off.push(key);
+                }
+            }
         }
-        test_command(&self.program_name(), &spec)
+        test_command(&self.program_name(), &switched_off, &spec)
     }
 
     /// Returns the variables that the simulated programs of `spec` inherit from this harness, but
@@ -171,15 +181,20 @@ pub fn is_maelstrom_alias(program: &OsStr) -> bool {
 
 /// Returns the command that executes `spec` in a Linux container.
 pub(crate) fn container_command(spec: &RunSpec) -> String {
-    test_command(SWELKIE_IN_CONTAINER, spec)
+    test_command(SWELKIE_IN_CONTAINER, &[], spec)
 }
 
-/// Returns the command for `spec`, given the shell words that start `swelkie`.
-fn test_command(swelkie: &str, spec: &RunSpec) -> String {
+/// Returns the command for `spec`, given the shell words that start `swelkie`, and the switches that
+/// must be turned off.
+fn test_command(swelkie: &str, switched_off: &[Key], spec: &RunSpec) -> String {
     let mut reproducible = spec.reproducible();
     reproducible.seed = Some(spec.seed());
     let arguments = reproducible.to_arguments().iter().map(quote).join(" ");
-    let command = format!("{swelkie} test {arguments}");
+    let negations = switched_off
+        .iter()
+        .map(|key| format!(" {key}=false"))
+        .join("");
+    let command = format!("{swelkie} test{negations} {arguments}");
 
     match &spec.faults {
         // Pipe the schedule into the command. A run without a store has no file that the command

@@ -66,10 +66,10 @@ fn latest_nodes(directory: &TempDir) -> String {
 fn reproduce_latest(directory: &TempDir) -> String {
     let results = latest_results(directory);
     let command = results["run"]["command"].as_str().unwrap();
-    let (program, flags) = command.split_once(" test -w ").unwrap();
+    let (program, flags) = command.split_once(" test -").unwrap();
     assert!(program.contains("maelstrom"), "{command}");
 
-    let arguments = format!("test -w {flags}");
+    let arguments = format!("test -{flags}");
     run_alias(directory, &arguments, 0);
     arguments
 }
@@ -135,6 +135,27 @@ fn suite_and_its_reproduce_command_keep_swelkies_names() {
     assert_eq!(latest_nodes(&directory), "n0,n1,n2,n3,n4");
     reproduce_latest(&directory);
     assert_eq!(latest_nodes(&directory), "n0,n1,n2,n3,n4");
+}
+
+#[test]
+fn only_maelstrom_test_turns_on_maelstroms_timing_and_recovery() {
+    let switches = |directory: &TempDir| {
+        let spec = latest_results(directory)["spec"].take();
+        ["maelstrom-timing", "recovery-fixed"].map(|key| spec[key] == true)
+    };
+    let directory = maelstrom("-w broadcast --builtin flood --sim --time-limit 2", 0);
+    assert_eq!(switches(&directory), [true, true]);
+
+    let suite = "[[test]]\nname = 'a'\nworkload = 'broadcast'\nbuiltin = 'flood'\nsim = true\n\
+                 time-limit = 2\nrate = 50\nlatency = 50";
+    fs::write(directory.path().join("suite.toml"), suite).unwrap();
+    run_alias(&directory, "suite suite.toml --keep all --no-report", 0);
+    assert_eq!(switches(&directory), [false, false]);
+    let metrics = latest_results(&directory)["metrics"].take();
+
+    reproduce_latest(&directory);
+    assert_eq!(switches(&directory), [false, false]);
+    assert_eq!(latest_results(&directory)["metrics"], metrics);
 }
 
 #[test]
