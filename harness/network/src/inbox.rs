@@ -29,6 +29,12 @@ use crate::packet::{InFlight, Packet};
 /// that starts a thread for each message would often handle them in the opposite order.
 pub(crate) const HANDOVER: Duration = Duration::from_micros(300);
 
+/// A message blocks others only if its latency is at most this many times the mean.
+///
+/// A client waits for ten times the mean latency. With a distribution such as `pareto`, which
+/// Maelstrom lacks, one outlier could otherwise block a correct node until it seemed to hang.
+const MAX_BLOCKING_FACTOR: u32 = 10;
+
 /// A message's place in an inbox: the time at which its latency ends, and its id.
 type Ticket = (Time, u64);
 
@@ -82,24 +88,32 @@ pub(crate) struct Inboxes<P> {
     inboxes: FxHashMap<Endpoint, Inbox>,
     /// The messages that are due but have not been taken, with their due times, by id.
     waiting: BTreeMap<u64, (Time, InFlight<P>)>,
+    /// The longest latency with which a message passes through an inbox.
+    max_latency: Duration,
 }
 
 impl<P> Inboxes<P> {
-    pub(crate) fn new() -> Inboxes<P> {
+    pub(crate) fn new(mean_latency: Duration) -> Inboxes<P> {
         Inboxes {
             inboxes: FxHashMap::default(),
             waiting: BTreeMap::new(),
+            max_latency: mean_latency.saturating_mul(MAX_BLOCKING_FACTOR),
         }
     }
 
-    /// Registers a message that has just been sent.
-    pub(crate) fn push(&mut self, due: Time, packet: &Packet<P>) {
+    /// Registers a message that is sent at `now`. Returns `false` if it is too slow for an inbox.
+    pub(crate) fn push(&mut self, now: Time, due: Time, packet: &Packet<P>) -> bool {
+        if due.since(now) > self.max_latency {
+            return false;
+        }
+
         let inbox = self.inboxes.entry(packet.dest).or_default();
         if inbox.taken.is_none() {
             inbox.take((due, packet.id));
         } else {
             inbox.coming.insert((due, packet.id));
         }
+        true
     }
 
     /// Decides whether a registered `message` that was `due` arrives at `now`.

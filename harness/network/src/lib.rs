@@ -73,6 +73,8 @@ mod sending;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
 
 use rand::distr::Bernoulli;
 use swelkie_protocol::{Rng, Seed, Time};
@@ -174,6 +176,7 @@ const CLIENT_LATENCY_STREAM: &str = "client-latency";
 #[derive(Clone, Debug)]
 struct LatencySource {
     latency: Sampler,
+    mean: Duration,
     rng: Rng,
 }
 
@@ -181,6 +184,7 @@ impl LatencySource {
     fn new(latency: Latency, rng: Rng) -> LatencySource {
         LatencySource {
             latency: latency.sampler(),
+            mean: latency.mean,
             rng,
         }
     }
@@ -222,7 +226,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
     /// due first, and receives nothing else until that message has arrived. Messages that a fault
     /// affects neither wait nor block. Call this before the first message is sent.
     pub fn use_inboxes(&mut self) {
-        self.inboxes = Some(Inboxes::new());
+        self.inboxes = Some(Inboxes::new(self.link.mean.max(self.client_link.mean)));
     }
 
     /// Returns the filter.
@@ -273,7 +277,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         let latency = link.latency.sample(&mut link.rng);
         let usual_due = Time(now.0.saturating_add(latency));
         if self.send_faults.is_empty() {
-            return self.follow_route(Route::Once(usual_due), usual_due, packet);
+            return self.follow_route(Route::Once(usual_due), now..usual_due, packet);
         }
 
         self.send_faults.select(&packet, &mut self.filter);
@@ -285,17 +289,22 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             sampler: &link.latency,
             latency,
         });
-        self.follow_route(route, usual_due, packet)
+        self.follow_route(route, now..usual_due, packet)
     }
 
-    /// Queues as many copies of `packet` as its `route` has. `usual_due` is the time at which the
+    /// Queues as many copies of `packet` as its `route` has. `flight` lasts from the send until the
     /// packet would be due without any fault.
     #[inline]
-    fn follow_route(&mut self, route: Route, usual_due: Time, packet: Packet<P>) -> SendOutcome {
+    fn follow_route(
+        &mut self,
+        route: Route,
+        flight: Range<Time>,
+        packet: Packet<P>,
+    ) -> SendOutcome {
         match route {
             Route::Lost(fault) => SendOutcome::Lost(fault),
             Route::Once(due) => {
-                self.enqueue(due, usual_due, packet, false);
+                self.enqueue(due, flight, packet, false);
                 SendOutcome::Queued
             }
             Route::Twice {
@@ -303,8 +312,8 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
                 due,
                 copy_due,
             } => {
-                self.enqueue(due, usual_due, packet.clone(), true);
-                self.enqueue(copy_due, usual_due, packet, true);
+                self.enqueue(due, flight.clone(), packet.clone(), true);
+                self.enqueue(copy_due, flight, packet, true);
                 SendOutcome::Duplicated(fault)
             }
         }
@@ -501,7 +510,7 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
             .collect()
     }
 
-    fn enqueue(&mut self, due: Time, usual_due: Time, packet: Packet<P>, duplicated: bool) {
+    fn enqueue(&mut self, due: Time, flight: Range<Time>, packet: Packet<P>, duplicated: bool) {
         self.in_flight.messages += 1;
         self.in_flight.bytes += u64::from(packet.size);
         if let Some(order) = &mut self.order {
@@ -510,12 +519,11 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
 
         let mut uses_inbox = false;
         if let Some(inboxes) = &mut self.inboxes
-            && due == usual_due
+            && due == flight.end
             && !duplicated
             && !self.delivery_faults.is_active_on(packet.src, packet.dest)
         {
-            inboxes.push(due, &packet);
-            uses_inbox = true;
+            uses_inbox = inboxes.push(flight.start, due, &packet);
         }
 
         let message = InFlight {

@@ -87,6 +87,26 @@ fn hold_that_starts_later_blocks_no_longer_than_the_latency() {
     assert_eq!(deliver_all(&mut network), [(1, at(50))]);
 }
 
+#[test]
+fn outlier_of_a_heavy_tail_blocks_no_request() {
+    let latency = Latency {
+        mean: ms(10),
+        shape: LatencyShape::Pareto { alpha: 1.1 },
+    };
+    let mut outliers = 0;
+    for seed in 0..500 {
+        let mut network = network_with_latency(latency, seed);
+        network.use_inboxes();
+        network.send(at(0), packet(1, 1, 0));
+        if network.next_deadline() > Some(at(100)) {
+            outliers += 1;
+            network.send(at(4), packet(REQUEST, CLIENT, 0));
+            assert_eq!(delivered_ids(&mut network, at(4)), [REQUEST]);
+        }
+    }
+    assert!(outliers > 0);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(proptest_cases()))]
 

@@ -2,8 +2,6 @@
 //!
 //! Statistical tests bound a fault's effect from both sides.
 
-use std::time::Duration;
-
 use swelkie_testing::test_size;
 
 use super::*;
