@@ -44,6 +44,8 @@ pub(super) struct Timetable {
     agreement: Duration,
     /// The period in which the user's limits expire. It is empty if there are none.
     limits: Range<Time>,
+    /// The moments at which the shortest and the longest of those limits expire.
+    expiries: [Time; 2],
     /// The time by which every value has been known for as long as the limits on the stable latency
     /// allow.
     stable_by: Time,
@@ -67,7 +69,11 @@ impl Timetable {
         let limits = config.limits.map_or(Time::ZERO..Time::ZERO, |limits| {
             end_of_load + limits.earliest..period.start + limits.latest
         });
+        let expiries = config.limits.map_or([Time::ZERO; 2], |limits| {
+            [limits.earliest, limits.latest].map(|limit| end_of_load + limit)
+        });
         Timetable {
+            expiries,
             stable_by: period.start + config.stable_latency_limit,
             period,
             agreement,
@@ -116,7 +122,17 @@ impl Timetable {
             return None;
         }
         let now = round.end;
-        let soon = now + self.next_backoff(MAX_BACKOFF);
+        let mut soon = now + self.next_backoff(MAX_BACKOFF);
+
+        // Start a round just before a limit expires. Nodes that catch up between two rounds could
+        // otherwise miss a limit that they have met. The margin lets that round complete in time.
+        let margin = now.since(round.start) * 2 + INITIAL_BACKOFF;
+        for expiry in self.expiries {
+            if now + margin < expiry {
+                soon = soon.min(now + (expiry.since(now) - margin));
+            }
+        }
+
         if soon < self.period.start + QUICK_PERIOD.min(self.recovery_time() / 4) {
             return Some(soon);
         }
