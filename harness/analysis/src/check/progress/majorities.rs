@@ -55,7 +55,36 @@ pub(crate) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
     let outages = windows
         .iter()
         .flat_map(|window| gaps(&window.period, &successes));
-    outages.map(|outage| length(&outage)).max()
+    let demand = Demand::new(run);
+    outages
+        .map(|outage| outage.end.saturating_sub(demand.first_from(outage.start)))
+        .max()
+}
+
+/// The times at which the clients were waiting for a reply. An outage begins only once a client has
+/// asked for something.
+struct Demand {
+    /// For each request, its invocation and the latest end of it or of any earlier request.
+    requests: Vec<Range<Nanos>>,
+}
+
+impl Demand {
+    fn new(run: &FinishedRun) -> Demand {
+        let mut requests = Vec::new();
+        let mut latest_end = 0;
+        for request in main_requests(run) {
+            latest_end = latest_end.max(request.completed.unwrap_or(Nanos::MAX));
+            requests.push(request.invoked..latest_end);
+        }
+        Demand { requests }
+    }
+
+    /// Returns the first moment from `time` on at which a client had a request, or [`Nanos::MAX`].
+    fn first_from(&self, time: Nanos) -> Nanos {
+        let next = self.requests.partition_point(|request| request.end <= time);
+        let request = self.requests.get(next);
+        request.map_or(Nanos::MAX, |request| request.start.max(time))
+    }
 }
 
 /// Warns about the longest outage that exceeds the recovery timeout although clients kept trying.
