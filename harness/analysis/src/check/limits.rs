@@ -3,14 +3,16 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::{Assertion, Operand};
-use swelkie_checkers::set_full::Resolution;
+use swelkie_checkers::set_full::{Resolution, workload_of_latency};
 use swelkie_checkers::{Anomaly, History, Metric, Metrics, Nanos, StaleRead, Validity, Verdict};
 use swelkie_engine::{FaultRecord, FinishedRun};
 use swelkie_protocol::text::short;
 use swelkie_store::{KeyMetric, is_propagation_metric};
 
 use super::metrics::RECOVERY_TIME;
-use super::{JournalAnalysis, circumstances};
+use super::{JournalAnalysis, Requirements, circumstances};
+
+const MORE_CLIENTS: &str = "raise --concurrency to 1n, which gives each node a client";
 
 /// Evaluates `assertion` on the metrics of `found`.
 ///
@@ -19,13 +21,22 @@ use super::{JournalAnalysis, circumstances};
 #[expect(clippy::result_large_err, reason = "a run has few limits")]
 pub(super) fn check(
     run: &FinishedRun,
+    requirements: &Requirements,
     assertion: &Assertion,
     found: &Verdict,
     journal: &JournalAnalysis,
 ) -> Result<(), (Validity, Anomaly)> {
     let Err((validity, mut anomaly)) = assertion.evaluate(&found.metrics) else {
         if assertion.name() == RECOVERY_TIME {
-            return check_recovery_was_observed(run, assertion, &found.metrics);
+            return check_recovery_was_observed(run, requirements, assertion, &found.metrics);
+        }
+        if requirements.has_node_without_client
+            && workload_of_latency(assertion.name()).is_some()
+            && !assertion.limit().is_lower_bound()
+        {
+            return Err(assertion.undecided(format!(
+                "only reads show this latency, and some nodes have no client; {MORE_CLIENTS}"
+            )));
         }
         return Ok(());
     };
@@ -89,6 +100,7 @@ pub(super) fn check(
 #[expect(clippy::result_large_err, reason = "a run has few limits")]
 fn check_recovery_was_observed(
     run: &FinishedRun,
+    requirements: &Requirements,
     assertion: &Assertion,
     metrics: &Metrics,
 ) -> Result<(), (Validity, Anomaly)> {
@@ -108,6 +120,8 @@ fn check_recovery_was_observed(
     let resolution = Resolution::of_workload(run.workload.name(), metrics);
     let advice = if run.operations_until.is_some() {
         "let the operations continue after the fault"
+    } else if requirements.has_node_without_client {
+        MORE_CLIENTS
     } else if !resolution.resolves(bound as Nanos / run.frontends.len() as Nanos) {
         "try a higher --rate"
     } else {

@@ -104,7 +104,9 @@ impl Observations {
                 );
             }
             for assertion in &requirements.assertions {
-                if let Err((validity, anomaly)) = limits::check(run, assertion, &found, &journal) {
+                if let Err((validity, anomaly)) =
+                    limits::check(run, requirements, assertion, &found, &journal)
+                {
                     found.add_anomaly(validity, anomaly);
                 }
             }

@@ -149,6 +149,7 @@ impl Plan {
                 live_latency: live_latency.map(|mean| mean.as_nanos() as u64),
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
                 has_chosen_cwd: spec.cwd.is_some(),
+                has_node_without_client: spec.clients() < spec.frontends().len(),
                 operation_source,
             },
             warnings: warnings(spec, harness, &faults, &timeouts),

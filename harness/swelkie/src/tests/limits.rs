@@ -75,6 +75,36 @@ fn recovery_that_no_read_has_seen_meets_no_limit() {
 }
 
 #[test]
+fn node_without_a_client_meets_no_limit_that_reads_measure() {
+    let keys = format!("time-limit = 10\nrate = 30\nconcurrency = 4\n{EARLY_PARTITION}");
+    for limit in ["time.recovery < 1s", "broadcast.stable-latency.max < 1s"] {
+        let report = simulate(&retrying("3s", &keys), limit);
+        assert_eq!(report.validity, Validity::Unknown, "{limit}");
+        assert!(
+            report.anomalies[0].text.contains("--concurrency"),
+            "{limit}"
+        );
+    }
+}
+
+#[test]
+fn nodes_are_read_just_before_a_limit_on_the_recovery_expires() {
+    // The last values need three hops, which is more than the 635 ms after which a round is due.
+    let keys =
+        "workload = 'broadcast'\nbuiltin = 'flood'\ntime-limit = 2\nrate = 200\nlatency = 250";
+    let report = simulate(keys, "time.recovery < 1s");
+    assert_eq!(report.validity, Validity::Valid);
+    assert!(millis(&report, "time.recovery") > 640);
+}
+
+#[test]
+fn idle_clients_are_no_outage() {
+    let keys = "workload = 'echo'\nbuiltin = 'echo'\ntime-limit = 10\nrate = 1";
+    let report = simulate(keys, "time.longest-outage < 1ms");
+    assert_eq!(report.validity, Validity::Valid);
+}
+
+#[test]
 fn rate_includes_the_time_in_which_all_clients_wait() {
     let keys = "workload = 'echo'\nbuiltin = 'echo'\nnode-count = 1\ntime-limit = 4\nrate = 100\n\
                 faults.fault = [{ kind = 'pause', targets = 'n0', at = '1s' }]";
