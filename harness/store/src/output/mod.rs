@@ -30,8 +30,8 @@ const MAX_LINKS: usize = 40;
 pub struct OutputFile {
     /// The path as it was given, for messages.
     path: PathBuf,
-    /// The regular file to replace, or `None` for a stream.
-    target: Option<PathBuf>,
+    /// `true` if the user has named the path, which may then be a link or a stream.
+    is_named: bool,
     kind: OutputKind,
 }
 
@@ -44,11 +44,11 @@ impl OutputFile {
     pub fn named(path: &Path, kind: OutputKind) -> io::Result<OutputFile> {
         let output = OutputFile {
             path: path.to_owned(),
-            target: (!is_stream(path)).then(|| follow_links(path)),
+            is_named: true,
             kind,
         };
 
-        if let Some(target) = &output.target {
+        if let Some(target) = &output.target() {
             ensure_replaceable(target, kind)
                 .and_then(|()| regular_file::create_draft(target))
                 .map_err(|error| cannot_write(path, &error))?;
@@ -66,7 +66,7 @@ impl OutputFile {
         ensure_replaceable(path, kind).map_err(|error| cannot_write(path, &error))?;
         Ok(OutputFile {
             path: path.to_owned(),
-            target: Some(path.to_owned()),
+            is_named: false,
             kind,
         })
     }
@@ -80,13 +80,13 @@ impl OutputFile {
     /// Returns `true` if what is written cannot be replaced later, as in a pipe.
     #[must_use]
     pub fn is_stream(&self) -> bool {
-        self.target.is_none()
+        self.target().is_none()
     }
 
     /// Returns `true` if a write would replace an earlier output.
     #[must_use]
     pub fn has_earlier_output(&self) -> bool {
-        let target = self.target.as_ref();
+        let target = self.target();
         target.is_some_and(|target| target.metadata().is_ok_and(|file| file.len() > 0))
     }
 
@@ -96,7 +96,7 @@ impl OutputFile {
     /// Returns an error that names the path if the write fails, or if other contents have appeared
     /// there in the meantime. A file then stays as it was.
     pub fn write(&self, contents: impl AsRef<[u8]>) -> io::Result<()> {
-        let written = match &self.target {
+        let written = match &self.target() {
             Some(target) => ensure_replaceable(target, self.kind)
                 .and_then(|()| regular_file::replace(target, contents)),
             None => {
@@ -104,6 +104,15 @@ impl OutputFile {
             }
         };
         written.map_err(|error| cannot_write(&self.path, &error))
+    }
+
+    /// Returns the regular file to replace, or `None` for a stream. Looks at the path each time,
+    /// because it can change during a long command.
+    fn target(&self) -> Option<PathBuf> {
+        if !self.is_named {
+            return Some(self.path.clone());
+        }
+        (!is_stream(&self.path)).then(|| follow_links(&self.path))
     }
 }
 
