@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_engine::{FaultRecord, ViolationKind};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{counted, grouped, list, log_line, printable};
+use swelkie_protocol::text::{counted, grouped, list, log_line, printable, table};
 use swelkie_store::report::Cause;
 use swelkie_store::report::{LogLine, Report, ViolationReport};
 
@@ -25,8 +25,8 @@ const MAX_VIOLATION_KINDS: usize = 5;
 /// Maximum number of further nodes to name for a kind of violation, if the rest are counted.
 const MAX_OTHER_NODES: usize = 4;
 const MAX_FAULTS: usize = 8;
-/// Width reserved for all columns of the fault table except the description.
-const FIXED_COLUMNS_WIDTH: usize = 60;
+/// The heading of the column that says how long the nodes took to catch up after each fault.
+pub(crate) const CATCH_UP_HEADING: &str = "caught up in";
 /// The range of the width of the description.
 const MIN_DESCRIPTION_WIDTH: usize = 20;
 const MAX_DESCRIPTION_WIDTH: usize = 48;
@@ -397,18 +397,18 @@ pub(super) fn write_faults(out: &mut SummaryWriter, report: &Report, detail: Det
     }
     let (shown, rest) = split_faults(report, detail.limit(MAX_FAULTS));
 
-    // The description of a partition names every node, so truncate it. `faults.toml` has all of it.
-    let description_width = out
-        .width()
-        .saturating_sub(FIXED_COLUMNS_WIDTH)
-        .clamp(MIN_DESCRIPTION_WIDTH, MAX_DESCRIPTION_WIDTH);
     let heading = ["fault", "description", "start", "end", "affected"].map(str::to_owned);
     let mut rows = vec![heading.to_vec()];
-    rows.extend(
-        shown
-            .iter()
-            .map(|fault| fault_row(fault, description_width)),
-    );
+    rows.extend(shown.iter().map(|fault| fault_row(fault)));
+    if has_catch_up(&report.faults) {
+        let times = shown.iter().map(|fault| format_catch_up(fault));
+        let column = std::iter::once(CATCH_UP_HEADING.to_owned()).chain(times);
+        for (row, cell) in rows.iter_mut().zip(column) {
+            row.push(cell);
+        }
+    }
+    shorten_descriptions(&mut rows, out.width());
+
     out.blank_line();
     let left_aligned_columns = 2;
     out.table(left_aligned_columns, &rows);
@@ -466,14 +466,29 @@ fn describe_unlisted_faults(faults: &[&FaultRecord]) -> String {
     line
 }
 
-fn fault_row(fault: &FaultRecord, description_width: usize) -> Vec<String> {
-    let mut description = safe(&fault.summary);
-    if description.chars().count() > description_width {
-        description = description.chars().take(description_width - 1).collect();
-        description.push('…');
-    }
+/// Truncates the descriptions in the `rows` of the fault table, so that the table fits `width`. The
+/// description of a partition names every node. `faults.toml` has all of it.
+fn shorten_descriptions(rows: &mut [Vec<String>], width: usize) {
+    const DESCRIPTION: usize = 1;
 
-    let mut row = vec![safe(&fault.name), description];
+    let mut other_columns = table::widths(rows);
+    other_columns.remove(DESCRIPTION);
+    let reserved: usize = other_columns.iter().map(|width| width + table::GAP).sum();
+    let available = width
+        .saturating_sub(reserved)
+        .clamp(MIN_DESCRIPTION_WIDTH, MAX_DESCRIPTION_WIDTH);
+
+    for row in rows {
+        let description = &mut row[DESCRIPTION];
+        if description.chars().count() > available {
+            *description = description.chars().take(available - 1).collect();
+            description.push('…');
+        }
+    }
+}
+
+fn fault_row(fault: &FaultRecord) -> Vec<String> {
+    let mut row = vec![safe(&fault.name), safe(&fault.summary)];
     row.extend(match fault.start {
         Some(start) => [
             start.to_string(),
@@ -483,6 +498,19 @@ fn fault_row(fault: &FaultRecord, description_width: usize) -> Vec<String> {
         None => ["never".to_owned(), String::new(), String::new()],
     });
     row
+}
+
+/// Returns `true` if a table of `faults` needs the column of catch-up times.
+pub(crate) fn has_catch_up(faults: &[FaultRecord]) -> bool {
+    faults.iter().any(|fault| fault.catch_up.is_some())
+}
+
+/// Formats the time that the nodes took to catch up after `fault`, or nothing if it never ended.
+pub(crate) fn format_catch_up(fault: &FaultRecord) -> String {
+    fault
+        .catch_up
+        .map(|time| time.to_string())
+        .unwrap_or_default()
 }
 
 /// Formats the end time of a fault that started.
