@@ -287,10 +287,18 @@ fn history_rechecks_like_jsonl() {
              --nemesis kill --nemesis-interval 1"
         );
         let directory = maelstrom(&flags, status);
-        let [edn, jsonl] = ["edn", "jsonl"].map(|extension| {
-            let file = format!("store/latest/history.{extension}");
-            swelkie(directory.path(), &["check", "-w", workload, &file])
-        });
+
+        // Evidence names the operations of the EDN file by their index, so number the others alike.
+        let indexed: Vec<String> = read(&directory, "history.jsonl")
+            .replace("\"op\":", "\"other\":")
+            .lines()
+            .enumerate()
+            .map(|(index, event)| format!("{{\"index\":{index},{}", &event[1..]))
+            .collect();
+        fs::write(directory.path().join("indexed.jsonl"), indexed.join("\n")).unwrap();
+
+        let [edn, jsonl] = ["store/latest/history.edn", "indexed.jsonl"]
+            .map(|file| swelkie(directory.path(), &["check", "-w", workload, file]));
         assert_eq!(edn.status.code(), Some(status), "{edn:?}");
         assert_eq!(text(&edn.stdout), text(&jsonl.stdout));
     }
