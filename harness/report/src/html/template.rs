@@ -113,7 +113,10 @@ fn summary(report: &Report, data: &ReportData) -> Markup {
             (Findings::of_run(report).causes())
         }
         // The panel is too narrow for the table of changes, which is in the tab "Run".
-        @for sentence in report.baseline.iter().flat_map(baseline::sentences) { p { (sentence) } }
+        @if let Some(changes) = &report.baseline {
+            @let sentences = html! { @for text in baseline::sentences(changes) { p { (text) } } };
+            (page::section("changes", "Compared with the baseline", sentences))
+        }
         (findings::last_logs(&report.run.last_logs))
         (findings::violations(report))
         (page::warnings(&warnings))
