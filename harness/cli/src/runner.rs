@@ -398,6 +398,7 @@ impl<'a> Runner<'a> {
         page_store: Option<&Path>,
     ) -> Result<()> {
         self.reporter.replace(self.cases(&ranking.results));
+        self.reporter.overview = ranking.overview();
         let slot = page_store.and_then(|store| PageSlot::create(&ranking.results, store));
         let page = slot.as_ref().map(PageSlot::path);
         self.print(

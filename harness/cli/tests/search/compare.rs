@@ -379,6 +379,32 @@ fn cheapest_contender_within_the_limits_wins() {
 }
 
 #[test]
+fn job_summary_has_the_conclusion_and_the_table() {
+    let project = Project::new();
+    let line = format!("compare --builtin flood --builtin hub --ci github --no-store {SHORT}");
+    let output = program()
+        .args(split_words(&line))
+        .args(["--contender", "a|<b>=false"])
+        .env("GITHUB_STEP_SUMMARY", project.path("summary.md"))
+        .current_dir(project.root())
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
+
+    let summary = project.read("summary.md");
+    let mut rest = summary.as_str();
+    for part in [
+        "reached all nodes with every value",
+        "\n| contender | result | ok ops | op latency | values that reached all |",
+        "\n| flood |  | ",
+        "\n| a&#124;&#60;b&#62; &#40;live&#41; | FAILED |",
+        "| test | run | verdict |",
+    ] {
+        (_, rest) = rest.split_once(part).expect(&summary);
+    }
+}
+
+#[test]
 fn every_workload_shows_successful_operations_and_their_latency() {
     let project = Project::new();
     for (nodes, title) in [

@@ -13,7 +13,7 @@ use swelkie_protocol::units::percent;
 use swelkie_report::page::{Badge, Fact, Page};
 use swelkie_report::shell;
 use swelkie_report::suite::ComparisonParts;
-use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
+use swelkie_report::summary::{self, BAD, Overview, SummaryWriter, UNDECIDED, safe};
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
@@ -225,6 +225,30 @@ impl Ranking<'_> {
     /// appear in the summary of the run instead.
     fn warnings(&self) -> Vec<String> {
         named_warnings(&self.results.tests, |node| first_crash(node).is_some())
+    }
+
+    /// Returns the conclusion and the table for a job summary.
+    #[must_use]
+    pub fn overview(&self) -> Overview {
+        if self.results.tests.is_empty() {
+            return Overview::default();
+        }
+
+        let mut sentences = self.conclusion().sentences;
+        if !self.is_complete() {
+            sentences.insert(0, INCOMPLETE.to_owned());
+        }
+        let mut table = self.table(&self.figures(), Medium::Terminal);
+        for title in &mut table.rows[0] {
+            *title = title.split_whitespace().join(" ");
+        }
+        table.note(&format!("conditions: {}", self.conditions()));
+        Overview {
+            sentences,
+            rows: table.rows,
+            text_columns: table.text_columns,
+            notes: table.notes,
+        }
     }
 
     /// Returns the page of the ranking, which belongs in a directory of `store`.
