@@ -30,7 +30,7 @@ Examples:
 A search stops after a fixed amount of work. If it leaves some settings undecided, or answers with a
 range such as 16–17, pass --trials to let it work longer.
 
-To measure a few settings, or to inject faults, use `swelkie compare --contender` instead.";
+To measure a few settings, or to inject faults, use `swelkie compare --vary` instead.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
