@@ -583,14 +583,20 @@ impl Report {
     #[must_use]
     #[doc(hidden)]
     pub fn only_lost_values(&self) -> bool {
+        let mut kinds = self.anomalies.iter().map(|anomaly| &anomaly.kind);
+        self.validity == Validity::Invalid && kinds.all(|kind| self.means_lost_value(kind))
+    }
+
+    /// Returns `true` if, in this run, an anomaly of this `kind` is a value that missed some nodes.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn means_lost_value(&self, kind: &AnomalyKind) -> bool {
         // Require the metric `ACKNOWLEDGED_LOST`, which exists only in the workloads that add
         // values to a set. Other workloads also report the anomaly `lost`, but there it means that
         // a database lost a write.
         let count = format!("{}.{ACKNOWLEDGED_LOST}", self.spec.workload());
-        let mut kinds = self.anomalies.iter().map(|anomaly| &anomaly.kind);
-        self.validity == Validity::Invalid
+        matches!(kind, AnomalyKind::Lost | AnomalyKind::Partial)
             && self.metrics.get(&count).is_some()
-            && kinds.all(|kind| matches!(kind, AnomalyKind::Lost | AnomalyKind::Partial))
     }
 
     /// Returns the warnings that summaries and reports show, which are all but those about a

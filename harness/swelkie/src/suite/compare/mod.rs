@@ -356,13 +356,9 @@ impl ContenderOutcome {
             return ContenderOutcome::Failed;
         }
 
-        let losses = format!("{}.{ACKNOWLEDGED_LOST}", report.spec.workload());
-        let counts_losses = report.metrics.get(&losses).is_some();
         let outcomes = report.anomalies.iter().map(|anomaly| match &anomaly.kind {
             AnomalyKind::Assertion => ContenderOutcome::Passed,
-            AnomalyKind::Lost | AnomalyKind::Partial if counts_losses => {
-                ContenderOutcome::LostValues
-            }
+            kind if report.means_lost_value(kind) => ContenderOutcome::LostValues,
             _ => ContenderOutcome::Failed,
         });
         outcomes.max().unwrap_or(ContenderOutcome::Failed)
