@@ -1,6 +1,7 @@
 //! Verdicts and explanations for Swelkie test runs.
 //!
 //! - [`check`] turns a finished run into its overall verdict.
+//! - [`remarks`] decides which warnings and suggestions accompany the verdict.
 //! - [`causes`] groups anomalies by root cause.
 //! - [`propagation`] traces the paths of values through the message journal.
 //! - [`histories`] checks histories recorded by Swelkie, Jepsen or other tools.
@@ -44,4 +45,5 @@ pub mod check;
 mod faults;
 pub mod histories;
 pub mod propagation;
+pub mod remarks;
 pub mod warnings;

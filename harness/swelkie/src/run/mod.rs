@@ -20,12 +20,12 @@ use std::time::{Duration, Instant, SystemTime};
 
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_analysis::check::{self, CheckResult};
-use swelkie_checkers::excuses::CircumstanceKind;
+use swelkie_analysis::remarks;
 use swelkie_checkers::{AnomalyKind, Verdict};
 use swelkie_drivers::programs::is_compiled;
 use swelkie_engine::{Config, EndReason, ViolationKind, Volume};
 use swelkie_spec::RunSpec;
-use swelkie_store::report::{MessageTotals, Reason, Report, RouteDoubt, WarningKind};
+use swelkie_store::report::{MessageTotals, Report};
 use swelkie_store::store::Store;
 use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::{debug, info, info_span};
@@ -239,25 +239,6 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.warnings = [resolved.warnings.clone(), checked.warnings].concat();
 }
 
-/// Moves the warning about heavy traffic to the front, and removes the remarks that would blame its
-/// effects on something else.
-fn lead_with_heavy_traffic(report: &mut Report) {
-    let mut misleading = vec![
-        WarningKind::NeededReads,
-        WarningKind::Throttled,
-        WarningKind::SlowExit,
-    ];
-    if report.route_doubt.is_some() {
-        report.route_doubt = Some(RouteDoubt::HeavyTraffic);
-        // This warning states the original doubt.
-        misleading.push(WarningKind::Propagation);
-    }
-
-    let warnings = &mut report.warnings;
-    warnings.retain(|warning| !misleading.contains(&warning.kind));
-    warnings.sort_by_key(|warning| warning.kind != WarningKind::HeavyTraffic);
-}
-
 /// Fills in what the engine and the driver observed, and appends their warnings.
 fn record_execution(report: &mut Report, resolved: &Resolved, execution: UncheckedRun) {
     let outcome = execution.outcome;
@@ -271,38 +252,16 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.warnings.extend(run_warnings.into_iter().flatten());
     report.warnings.extend(execution.store_warnings);
     report.warnings.extend(execution.driver_warnings);
-    if report.has_heavy_traffic() {
-        lead_with_heavy_traffic(report);
-    }
+    remarks::lead_with_heavy_traffic(report);
 
-    // If the run hit a limit of the simulator, suggest a live run. Do not suggest one if the nodes
-    // need hosts of their own, because they reach each other's sockets only in a simulation.
-    let mut anomalies = report.anomalies.iter();
-    let is_limited = anomalies.any(|anomaly| {
-        anomaly.kind == AnomalyKind::SimulatorLimit
-            || matches!(
-                anomaly.excuse,
-                Some(CircumstanceKind::Throttled | CircumstanceKind::UnreachableAddress)
-            )
-    });
-    if is_limited && !outcome.sockets.needs_hosts() {
+    if remarks::should_run_live(report, &outcome) {
         report.run.live_command = Some(resolved.harness.live_command(&report.spec));
     }
-
-    // A node whose replies were discarded only seems to hang, so a debugger would show nothing.
-    let hang = report
-        .causes
-        .iter()
-        .filter(|cause| cause.reason != Some(Reason::DiscardedReply))
-        .flat_map(|cause| &cause.anomalies)
-        .map(|&index| &report.anomalies[index])
-        .find(|anomaly| check::is_hang(anomaly));
-    if let Some(hang) = hang
-        && hang.crash.is_none()
+    if let Some(hang) = remarks::hang_to_debug(report)
         && execution.stacks.is_empty()
         && hang.node.is_some_and(|node| is_debuggable(resolved, node))
     {
-        report.run.hung_without_stacks.clone_from(&hang.node_name);
+        report.run.hung_without_stacks = hang.node_name.clone();
     }
 
     report.assertions = outcome.assertions.outcomes().cloned().collect();
