@@ -31,7 +31,7 @@ pub(crate) fn check_reply_schema(
     if let Some(extra) = names.find(|&name| Some(name) != result_field) {
         cx.record_violation(now, node, ViolationKind::ExtraField, || {
             format!(
-                "replied `{}`; unexpected field `{}` in a {}",
+                "replied `{}`; unexpected field `{}` for the type `{}`",
                 excerpt(body, MAX_QUOTED_MESSAGE),
                 excerpt(extra, MAX_QUOTED_FIELD),
                 fields.kind().unwrap_or_default()
