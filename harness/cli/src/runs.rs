@@ -13,7 +13,7 @@ use swelkie_protocol::text::list;
 use swelkie_report::serve::{newest_page, page_in};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{SummaryWriter, safe};
-use swelkie_store::archive::{self, Archive, RunState, StoredRun};
+use swelkie_store::archive::{self, Archive, StoredRun};
 
 use super::error::{bail_usage, usage_error};
 use super::{environment, terminal};
@@ -121,9 +121,10 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
     // run too.
     let names = run_names(store).unwrap_or_default();
     let has_failed = |run: &StoredRun| {
-        let archive = run.archive.as_ref();
-        run.state() != RunState::Skipped
-            && archive.is_ok_and(|archive| archive.report.exit_status != ExitStatus::Success)
+        run.archive.as_ref().is_ok_and(|archive| {
+            let report = &archive.report;
+            report.run.skipped.is_none() && report.exit_status != ExitStatus::Success
+        })
     };
     let runs = || archive::newest_first(store, &names);
     match runs().find(has_failed).or_else(|| runs().next()) {

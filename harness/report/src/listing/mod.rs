@@ -33,6 +33,9 @@ pub struct RunRow {
     pub verdict: RunState,
     /// The verdict in one sentence, or the reason why the run is unreadable.
     pub headline: String,
+    /// The reason why the run does not count toward the result of its suite, if it does not. That
+    /// leaves its own verdict unchanged.
+    pub skipped: Option<String>,
     /// The exit status, or `None` if the run is unfinished.
     pub exit_status: Option<ExitStatus>,
     /// The start time in RFC 3339 format, in UTC.
@@ -83,6 +86,7 @@ impl RunRow {
             directory: entry.directory.display().to_string(),
             verdict: entry.state(),
             headline: String::new(),
+            skipped: None,
             exit_status: None,
             started: None,
             age_s: None,
@@ -103,10 +107,8 @@ impl RunRow {
 
     /// Fills in the fields that only a readable run has.
     fn add_report(&mut self, report: &Report, now: SystemTime) {
-        self.headline = match &report.run.skipped {
-            Some(reason) => format!("the suite did not count this run: {reason}"),
-            None => report.headline.clone(),
-        };
+        self.headline.clone_from(&report.headline);
+        self.skipped.clone_from(&report.run.skipped);
         self.suite_test.clone_from(&report.run.suite_test);
         self.exit_status = report.is_finished().then_some(report.exit_status);
         self.plan = Some(RunParameters::new(report));
@@ -253,7 +255,7 @@ impl Column {
         let plan = run.plan.as_ref();
         let text = match self {
             Column::Run => Some(safe(&run.name)),
-            Column::Verdict => Some(state_label(run.verdict)),
+            Column::Verdict => Some(format_verdict(run)),
             Column::Test => run.suite_test.as_ref().map(format_test),
             Column::Age => run.age_s.map(format_age),
             Column::Start => run.started.as_deref().map(format_start),
@@ -311,6 +313,14 @@ impl Column {
             | Column::Target
             | Column::Mode => self.cell(a).cmp(&self.cell(b)),
         }
+    }
+}
+
+fn format_verdict(run: &RunRow) -> String {
+    let label = state_label(run.verdict);
+    match run.skipped {
+        Some(_) => format!("{label} (skipped)"),
+        None => label,
     }
 }
 
@@ -448,7 +458,7 @@ fn style(state: RunState) -> anstyle::Style {
     match state {
         RunState::Valid => GOOD,
         RunState::Invalid | RunState::NotRun | RunState::Unreadable => BAD,
-        RunState::Unknown | RunState::Skipped | RunState::Killed | RunState::InProgress => HINT,
+        RunState::Unknown | RunState::Killed | RunState::InProgress => HINT,
     }
 }
 

@@ -82,6 +82,13 @@ unreadable: d/results.json: \\u{1b}torn
 }
 
 #[test]
+fn skipped_run_keeps_its_verdict() {
+    let skipped = report(|report| report.run.skipped = Some("an earlier run failed".into()));
+    let row = RunRow::new(&entry("a", skipped, RunState::Invalid), now());
+    assert_eq!(Column::Verdict.cell(&row), "INVALID (skipped)");
+}
+
+#[test]
 fn narrow_table_keeps_essential_columns() {
     let narrow = table(&sample_rows(), Some(60), false);
     assert!(

@@ -256,6 +256,7 @@ fn cell(run: &RunRow, column: Column) -> Markup {
                     a href=(url) { (column.cell(run)) }
                     br;
                     span.muted { (excerpt(&run.headline, MAX_TEXT_CHARS)) }
+                    (pages::skip_note(run))
                 }
             }
         }
@@ -265,8 +266,12 @@ fn cell(run: &RunRow, column: Column) -> Markup {
                     Some(badge) => (badge.render()),
                     None => span.verdict.warn { (state_label(run.verdict)) },
                 }
+                @if run.skipped.is_some() { " " div.warn { "(skipped)" } }
             }
         },
+        // These cells wrap, so that the last columns stay in view.
+        Column::Test | Column::Target => html! { td.name { (column.cell(run)) } },
+        Column::Start | Column::Faults => html! { td.words { (column.cell(run)) } },
         _ => html! { td.number[column.is_numeric()] { (column.cell(run)) } },
     }
 }

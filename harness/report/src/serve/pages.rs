@@ -68,14 +68,23 @@ pub(super) fn error(status: StatusCode, text: &str) -> String {
     })
 }
 
-/// Returns the verdict of a run in `state`, or `None` if it has none, or none that counts.
+/// Returns the verdict of a run in `state`, or `None` if it has none.
 pub(super) fn badge(state: RunState) -> Option<Badge> {
     match state {
         RunState::Valid => Some(Badge::Valid),
         RunState::Invalid => Some(Badge::Invalid),
         RunState::Unknown => Some(Badge::Unknown),
         RunState::NotRun => Some(Badge::NotRun),
-        RunState::Skipped | RunState::InProgress | RunState::Killed | RunState::Unreadable => None,
+        RunState::InProgress | RunState::Killed | RunState::Unreadable => None,
+    }
+}
+
+/// Renders the reason why `run` does not count toward the result of its suite, if there is one.
+pub(super) fn skip_note(run: &RunRow) -> Markup {
+    html! {
+        @if let Some(reason) = &run.skipped {
+            div.warn { "Skipped in the overall result: " (excerpt(reason, MAX_TEXT_CHARS)) }
+        }
     }
 }
 
@@ -87,6 +96,7 @@ pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> 
     let progress_id = is_running.then_some("live");
 
     let body = html! {
+        (skip_note(run))
         @if run.verdict != RunState::Unreadable {
             form.controls action={ (url) "/report.html" } {
                 a.action href={ (url) "/report.html" } { "Report" }

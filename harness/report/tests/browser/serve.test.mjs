@@ -152,7 +152,7 @@ test("list is newest first within a second, sorts, and says when nothing matches
   await page.getByText("No runs match").waitFor();
 });
 
-test("rows name their test, a skipped test, and the faults that occurred", SLOW, async (context) => {
+test("rows name their test and the faults that occurred, and a skipped run keeps its verdict", SLOW, async (context) => {
   const directory = scratch();
   const path = (name) => join(directory, name);
   // The first test fails only after the second has run, whose result `--fail-fast` then discards.
@@ -187,9 +187,44 @@ test("rows name their test, a skipped test, and the faults that occurred", SLOW,
   await page.getByRole("link", { name: "suite: test" }).click();
   await page.locator("th[aria-sort=ascending]").waitFor();
   assert.deepEqual(await column(page, "suite: test"), ["nightly: first", "nightly: second"]);
-  assert.deepEqual(await column(page, "verdict"), ["✗ Invalid", "skipped"]);
+  assert.deepEqual(await column(page, "verdict"), ["✗ Invalid", "✗ Invalid (skipped)"]);
   assert.deepEqual(await column(page, "faults"), ["1 pause", "none"]);
   await saveScreenshot(page, "serve-list");
+
+  await page.getByRole("link", { name: "INVALID", exact: true }).click();
+  await page.locator("nav.filters [aria-current]", { hasText: "INVALID" }).waitFor();
+  assert.deepEqual(await column(page, "suite: test"), ["nightly: first", "nightly: second"]);
+  await page.getByRole("link", { name: "files", exact: true }).last().click();
+  await page.getByText("Skipped in the overall result: an earlier run failed").waitFor();
+  assert.equal(await textOf(page, "h1 .verdict"), "✗ Invalid");
+
+  const printed = JSON.parse(runSwelkie(["show", "--list", "--json", "--store", path("store")], 0));
+  assert.deepEqual(printed.map(({ test, verdict, skipped }) => [test, verdict, skipped !== null]).sort(), [["first", "invalid", false], ["second", "invalid", true]]);
+});
+
+test("all columns of the list fit in a window of 1300 pixels", SLOW, async (context) => {
+  const directory = scratch();
+  const [suite, store] = [join(directory, "nightly-regressions.toml"), join(directory, "store")];
+  writeFileSync(suite, `
+    [[test]]
+    name = "gossip-survives-partitions-and-kills"
+    workload = "broadcast"
+    builtin = "broken-forgets-on-kill"
+    sim = true
+    run-to-end = true
+    nemesis = ["partition", "kill", "pause"]
+    nemesis-interval = "1s"
+    time-limit = "10s"
+    seeds = 1
+  `);
+  runSwelkie(["suite", suite, "--store", store], 1);
+  const run = spawn(swelkie(), ["test", "-w", "echo", "--builtin", "echo", "--time-limit", "100", "-q", "--store", store], { stdio: "ignore" });
+  context.after(() => (run.kill(), once(run, "exit")));
+
+  const page = await logIn(context, store, { viewport: { width: 1300, height: 800 } });
+  await page.getByRole("cell", { name: "so far" }).waitFor();
+  await saveScreenshot(page, "serve-width");
+  assert.equal(await page.locator("#runs .scroll").evaluate((table) => table.scrollWidth - table.clientWidth), 0);
 });
 
 test("updates of the list keep the reader's place", SLOW, async (context) => {

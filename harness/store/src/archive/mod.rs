@@ -281,9 +281,6 @@ impl Archive {
 }
 
 fn finished_state(report: &Report) -> RunState {
-    if report.run.skipped.is_some() {
-        return RunState::Skipped;
-    }
     if report.exit_status == ExitStatus::Usage {
         return RunState::NotRun;
     }

@@ -22,8 +22,6 @@ pub enum RunState {
     Unknown,
     /// The run failed before any node started.
     NotRun,
-    /// The run's suite reported it as skipped, whatever its verdict.
-    Skipped,
     /// The run is in progress, in this process or another.
     InProgress,
     /// Swelkie was killed before the run finished.
@@ -34,12 +32,11 @@ pub enum RunState {
 
 impl RunState {
     /// Every state, in declaration order.
-    pub const ALL: [RunState; 8] = [
+    pub const ALL: [RunState; 7] = [
         RunState::Valid,
         RunState::Invalid,
         RunState::Unknown,
         RunState::NotRun,
-        RunState::Skipped,
         RunState::InProgress,
         RunState::Killed,
         RunState::Unreadable,
@@ -53,7 +50,6 @@ impl RunState {
             RunState::Invalid => "invalid",
             RunState::Unknown => "unknown",
             RunState::NotRun => "not-run",
-            RunState::Skipped => "skipped",
             RunState::InProgress => "in-progress",
             RunState::Killed => "killed",
             RunState::Unreadable => "unreadable",

@@ -423,7 +423,7 @@ impl Scheduler<'_> {
 }
 
 /// Records in the stored run in `directory` that it was skipped for this `reason`. Ignores errors,
-/// after which the run is listed with its own verdict.
+/// after which the run is listed as if it had counted.
 fn mark_skipped(directory: &Path, reason: String) {
     if let Ok(mut archive) = Archive::open(directory) {
         archive.report.run.skipped = Some(reason);
