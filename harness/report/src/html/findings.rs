@@ -204,7 +204,7 @@ fn violation_item(violation: &ViolationReport) -> Markup {
             @if violation.evidence().next().is_some() {
                 pre { @for text in violation.evidence() { (safe_line(text)) "\n" } }
             }
-            button.jump type="button" data-time=(violation.first_ns) data-node=[attribute_name(&violation.node)] {
+            button.jump type="button" data-kind=(violation.kind.as_str()) data-time=(violation.first_ns) data-node=[attribute_name(&violation.node)] {
                 "Show at " (Time(violation.first_ns))
             }
         }

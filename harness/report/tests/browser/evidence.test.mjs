@@ -1,9 +1,11 @@
 // Tests that the timeline shows the evidence that it was opened for, and that its filters find it.
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { filterField, openTab, ready, saveScreenshot, search, settled, showWholeRun, textOf, withPage, withPlainSpaces } from "./browser.mjs";
-import { load, reportPath } from "./runs.mjs";
+import { NODES, load, reportPath, runWith, scratch } from "./runs.mjs";
 
 /** Calls `action` with the page of a fixture run, once it has loaded. */
 function withReport(kind, action, options = {}) {
@@ -13,21 +15,28 @@ function withReport(kind, action, options = {}) {
   });
 }
 
-/** Returns the texts that the diagram draws on its canvas. */
-async function drawnTexts(page) {
+/** Returns what the diagram draws on its canvas: `texts` and the outlines of `boxes`, with their positions. */
+async function drawing(page) {
   await page.evaluate(() => {
-    const { fillText } = CanvasRenderingContext2D.prototype;
+    const { fillText, strokeRect } = CanvasRenderingContext2D.prototype;
     window.texts = new Map();
+    window.boxes = [];
     CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
-      if (this.canvas.closest("#diagram .timeline")) texts.set(`${x} ${y}`, text);
+      if (this.canvas.closest("#diagram .timeline")) texts.set(`${x} ${y}`, { text, x, y });
       fillText.call(this, text, x, y);
+    };
+    CanvasRenderingContext2D.prototype.strokeRect = function (x, y, width, height) {
+      if (this.canvas.closest("#diagram .timeline")) boxes.push({ x, y, width, height });
+      strokeRect.call(this, x, y, width, height);
     };
   });
   // A change of the theme redraws the diagram without moving anything.
   await page.emulateMedia({ colorScheme: "dark" });
   await page.waitForFunction(() => texts.size > 0);
-  return (await page.evaluate(() => [...texts.values()])).map(withPlainSpaces);
+  return page.evaluate(() => ({ texts: [...texts.values()], boxes }));
 }
+
+const drawnTexts = async (page) => (await drawing(page)).texts.map(({ text }) => withPlainSpaces(text));
 
 const listedCount = async (page) => Number(await page.locator(".entry").first().getAttribute("aria-setsize"));
 
@@ -107,6 +116,81 @@ test("operations that contradict each other are shown together, and found by num
 
     assert.match(await search(page, names[0]), /^0 messages and 2 other events/);
   });
+});
+
+test("transactions are found by the names that explanations use", async () => {
+  const { anomalies } = (await load(reportPath("lostUpdates"))).report;
+  const { text, operations } = anomalies.find(({ kind }) => kind.startsWith("G"));
+  const names = new Set(text.match(/\bT\d+/g));
+  assert.ok(names.has(`T${operations[0]}`), text);
+
+  await withReport("lostUpdates", async (page) => {
+    await showWholeRun(page);
+    // `T1` is also the start of longer names.
+    for (const name of [...names].slice(0, 2).concat("T1")) {
+      assert.match(await search(page, name), /^0 messages and 2 other events/);
+      assert.match(await textOf(page, ".entry .content"), new RegExp(`^operation ${name.slice(1)} on n\\d: txn ${name} `));
+    }
+  });
+});
+
+test("violation quotes text as text, and leads to the reply of its own node", async () => {
+  // After a common pause, all nodes reply at the same time.
+  const faults = join(scratch(), "faults.toml");
+  writeFileSync(faults, `fault = [{ kind = "pause", targets = "all", at = "0s", for = "500ms" }]`);
+  const run = runWith(["-w", "echo", "--bin", join(NODES, "cyrillic.py"), "--sim", "--rate", "100", "--time-limit", "1", "--faults", faults, "--seed", "1"]);
+  const { violations } = (await load(reportPath(run))).report;
+  assert.ok(new Set(violations.map((violation) => violation.first_ns)).size < violations.length, "some times coincide");
+
+  await withReport(run, async (page) => {
+    for (const [index, { node }] of violations.entries()) {
+      await openTab(page, "run");
+      const violation = page.locator(".violation").nth(index);
+      assert.match(await violation.innerText(), /"note": ?"Привет".* unexpected field note for the type echo_ok/);
+      await violation.locator(".jump").click();
+      assert.match(await textOf(page, "#details h3"), new RegExp(`^echo_ok: ${node} → c`));
+    }
+  });
+});
+
+for (const kind of ["staleRead", "kafka", "killedLater"]) {
+  test(`ticks in event order are within the period of the caption (${kind})`, async () => {
+    await withReport(kind, async (page) => {
+      await openTab(page, "timeline");
+      const [from, to] = (await textOf(page, "#diagram .period")).split(" to ").map(parseFloat);
+      const ticks = (await drawnTexts(page)).filter((text) => /^[\d.]+ s$/.test(text)).map(parseFloat);
+      assert.ok(ticks.length > 1 && ticks.every((tick) => tick > from - 0.001 && tick < to + 0.001), `${from} to ${to}: ${ticks}`);
+    });
+  });
+}
+
+test("label of a missing value does not cover the bar of a downtime", async () => {
+  await withReport("killedLater", async (page) => {
+    await page.click(".cause.current .jump");
+    await settled(page);
+    const { texts, boxes } = await drawing(page);
+    const labels = texts.filter(({ text }) => text.includes("is missing"));
+    // The other boxes are the border of the plot, and the much thinner operations.
+    const bars = boxes.filter(({ height }) => height > 15 && height < 30);
+    assert.ok(labels.length > 0 && bars.length > 0);
+    const halfLine = 6;
+    for (const { y } of labels) assert.ok(bars.every((bar) => y + halfLine < bar.y || y - halfLine > bar.y + bar.height));
+  });
+});
+
+test("faults are marked as healed where the last partition ends, before the time limit", async () => {
+  const { report, timeLimit } = await load(reportPath("healedEarly"));
+  const end = report.faults.findLast((fault) => fault.start_ns != null).end_ns;
+  assert.ok(end < timeLimit - 1e9 && end < report.milestones.healed_ns - 1e9, `${end}`);
+
+  // Put the end of the partition in the middle of a window that ends before the time limit.
+  const hash = `#tab=timeline&t=${end / 1e9 - 0.5}-${end / 1e9 + 0.5}`;
+  await withReport("healedEarly", async (page) => {
+    await settled(page);
+    const { texts, boxes: [plot] } = await drawing(page);
+    const label = texts.find(({ text }) => text === "faults healed");
+    assert.ok(Math.abs(label?.x - (plot.x + plot.width / 2)) < 10, JSON.stringify([label, plot]));
+  }, { hash });
 });
 
 test("search finds every part of an entry", async () => {

@@ -16,7 +16,7 @@ import { loadRun } from "../../src/html/assets/model.js";
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const ROOT = join(HERE, "../../../..");
-const NODES = join(HERE, "../../../cli/tests/nodes");
+export const NODES = join(HERE, "../../../cli/tests/nodes");
 
 const flood = ["-w", "broadcast", "--builtin", "flood", "--sim", "--latency", "100"];
 const retry = ["-w", "broadcast", "--builtin", "flood-retry", "--sim"];
@@ -37,6 +37,8 @@ export const RUNS = {
   crowded: { status: 0, args: ["-w", "broadcast", "--builtin", "flood", "--sim", "--latency", "500", "--node-count", "25", "--rate", "100", "--time-limit", "2", "--seed", "1"] },
   // A node that logs tabs and sends Cyrillic text.
   cyrillic: { status: 0, args: ["-w", "echo", "--bin", join(NODES, "cyrillic.py"), "--sim", "--node-count", "1", "--time-limit", "1", "--seed", "1"] },
+  // The only partition ends long before the time limit.
+  healedEarly: { status: 0, args: [...retry, "--latency", "50", "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "2"] },
   // Each value is meant only for one team.
   confidential: { status: 0, args: ["-w", "broadcast", "--builtin", "leader", "--sim", "--node-count", "9", "--latency", "100", "--time-limit", "2", "--sensitivities", "team", "--seed", "1"] },
   // The nodes send ranges of values, which Swelkie cannot follow.
@@ -63,6 +65,8 @@ export const RUNS = {
   staleReads: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--run-to-end", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "2", "--no-messages"] },
   // The same node returns an old value. The bar of that read is narrow enough for a phone's screen.
   staleValue: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1", "--no-messages"] },
+  // Such a run with its messages, so that the timeline opens on an excerpt.
+  staleRead: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--time-limit", "40", "--rate", "30", "--concurrency", "2n", "--nemesis", "partition", "--seed", "51"] },
   // Transactions overwrite each other, which causes cycles and other anomalies.
   lostUpdates: { status: 1, args: ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--run-to-end", "--latency", "10", "--rate", "100", "--time-limit", "5", "--seed", "1"] },
   // Nodes that log lose a value. There is no latency, so the times of an exchange coincide.

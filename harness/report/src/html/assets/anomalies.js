@@ -1,7 +1,7 @@
 // Locates the anomalies of a run among its events.
 
 import { lowerBound, upperBound } from "./bins.js";
-import { EVENT } from "./events.js";
+import { EVENT, isMessageEvent, isOperationEvent } from "./events.js";
 
 /** Returns the index of the anomaly with which the report opens, or -1. */
 export function firstAnomaly({ report }) {
@@ -16,7 +16,7 @@ export function exampleValue({ report, exampleValues, propagation }, index) {
 }
 
 /**
- * Returns the event at which an anomaly or violation became visible, or -1. Among the events at
+ * Returns the event at which an anomaly became visible, or -1. Among the events at
  * its time, that is the last one that is evidence for it, or else the last one of all.
  */
 export function anomalyEvent(run, anomaly) {
@@ -28,6 +28,34 @@ export function anomalyEvent(run, anomaly) {
     if (isEvidence(run, anomaly, event)) return event;
   }
   return last;
+}
+
+/**
+ * Returns the event that shows a protocol violation, or -1. Other nodes can have events at the same
+ * time, and output that is not a message has no event, so this is the node's own latest event.
+ */
+export function violationEvent(run, violation) {
+  const { kind, subject, time, notes } = run.events;
+  const { src, dest } = run.messages;
+  const node = run.endpointIndex(violation.node);
+  const isOwn = (event) => {
+    if (isOperationEvent(kind[event])) return false;
+    if (isMessageEvent(kind[event])) return (kind[event] === EVENT.send ? src : dest)[subject[event]] === node;
+    return notes.endpoint[subject[event]] === node;
+  };
+
+  // Among simultaneous events, prefer an exit, and then a send. Only a reply to a client can have an
+  // extra field.
+  const isSuspect = (event) => kind[event] === EVENT.send && (violation.kind !== "extra-field" || run.endpoints[dest[subject[event]]].role === "client");
+  const first = lowerBound(time, violation.time_ns);
+  const end = upperBound(time, violation.time_ns);
+  const simultaneous = Array.from({ length: end - first }, (_, i) => first + i).filter(isOwn);
+  const evidence = simultaneous.findLast((event) => isEvidence(run, violation, event)) ?? simultaneous.find(isSuspect);
+  if (evidence !== undefined) return evidence;
+
+  let event = end - 1;
+  while (event >= 0 && !isOwn(event)) event -= 1;
+  return event;
 }
 
 /**

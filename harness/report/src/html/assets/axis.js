@@ -105,20 +105,33 @@ export class OrderAxis {
     return { first: lowerBound(column, from), end: upperBound(column, to) };
   }
 
-  describe({ from, to }, events) {
-    const { time } = this.run.events;
-    const ends = events.length > 0 ? [time[events[0]], time[events.at(-1)]] : [this.timeAt(from), this.timeAt(to)];
-    return `${formatTimes(ends).join(" to ")} (${pluralize(events.length, "event")})`;
+  /**
+   * Returns the columns of a window that the caption and the ticks describe. `end` is exclusive.
+   * Leaves out the empty margins around an excerpt, unless the window has nothing else.
+   */
+  #describedColumns({ from, to }) {
+    const { column, excerpt } = this.run.events;
+    const all = { first: Math.max(0, Math.ceil(from)), end: Math.min(Math.floor(to) + 1, this.end) };
+    if (!excerpt.mask) return all;
+
+    const first = Math.max(all.first, column[excerpt.mask.indexOf(1)]);
+    const end = Math.min(all.end, column[excerpt.mask.lastIndexOf(1)] + 1);
+    return first < end ? { first, end } : all;
+  }
+
+  describe(window, events) {
+    const { first, end } = this.#describedColumns(window);
+    return `${formatTimes([this.timeAt(first), this.timeAt(end - 1)]).join(" to ")} (${pluralize(events.length, "event")})`;
   }
 
   /** Puts grid lines where the time changes, each labeled with the time of the events after it. */
   ticks(window, width) {
     const time = this.run.events.columnTimes;
-    const end = Math.min(Math.floor(window.to) + 1, this.end);
+    const { first, end } = this.#describedColumns(window);
     const minDistance = Math.ceil(((window.to - window.from) * TICK_SPACING * 0.7) / width);
 
     const ticks = [];
-    let column = Math.ceil(window.from);
+    let column = first;
     while (column < end) {
       // A label here would cover the next `minDistance` columns. If a long run of simultaneous
       // events starts within them, label that run instead.

@@ -18,7 +18,7 @@ import { EventList, listedEvents } from "./event-list.js";
 import { isDrop, isMessageEvent } from "./events.js";
 import { statesAt } from "./faults.js";
 import { FilterBar, filterEvents, filterMask } from "./filter.js";
-import { endpointName, messageLines, valueText } from "./labels.js";
+import { endpointName, messageLines, transactionName, valueText } from "./labels.js";
 import { drawLogLabels, drawLogMarks, logLegend, logMarkAt, logMarkLines, logMarks } from "./logs.js";
 import { messageDensity, adjacentMessage, messagesInWindow, rowsInWindow } from "./messages.js";
 import { selectEvent, selectMessage, selectOperation, showAllEvents, showEvent, showExcerpt } from "./navigation.js";
@@ -361,7 +361,7 @@ function drawAnomalyLine(context, frame, anomaly) {
   if (x >= frame.left && x <= frame.right) drawText(context, escapeText(anomaly.kind, 40), x + (isInLeftHalf ? 5 : -5), frame.top + 9, style);
 }
 
-/** Outlines operations, and writes their numbers above them where there is room. */
+/** Outlines operations, and writes their names above them where there is room. */
 function labelOperations(context, frame, operations) {
   const font = canvasFont(11, "bold");
   let nextFree = frame.left;
@@ -370,7 +370,7 @@ function labelOperations(context, frame, operations) {
     context.lineWidth = 1.5;
     context.strokeRect(box.x - 2, box.y - 2, box.width + 4, box.height + 4);
 
-    const text = `operation ${index}`;
+    const text = transactionName(frame.run, index) ?? `operation ${index}`;
     context.font = font;
     const { width } = context.measureText(text);
     const x = Math.min(Math.max(box.x, frame.left), frame.right - width - 2);

@@ -1,7 +1,7 @@
 // Describes events for the list, for tooltips and for the search.
 
 import { EVENT, isFaultEvent, isOperationEvent } from "./events.js";
-import { describeDrop, endpointName, messageType } from "./labels.js";
+import { describeDrop, endpointName, messageType, transactionName } from "./labels.js";
 import { OUTCOMES } from "./operations.js";
 import { escapeText, formatExactTime, unescapeJson } from "./text.js";
 
@@ -63,6 +63,8 @@ function describeOperationEvent(run, kind, operation) {
   const value = label === "ok" ? output(operation) : input(operation);
 
   const words = [`operation ${operation} on ${endpointName(run, node[operation])}:`, f[fIndex[operation]]];
+  const name = transactionName(run, operation);
+  if (name) words.push(name);
   if (label === "ok" || value !== "null") words.push(unescapeJson(value));
   if (kind === EVENT.completion && error(operation)) words.push(`(${error(operation)})`);
   return {

@@ -5,6 +5,7 @@ import { operationList } from "./details.js";
 import { CELLS, cellState } from "./matrix.js";
 import { showAnomaly, showCause, showIncident } from "./navigation.js";
 import { hasPaths } from "./path.js";
+import { escapeText, unescapeJson } from "./text.js";
 import { view } from "./view.js";
 
 const anomalyElement = (index) => document.getElementById(`anomaly-${index}`);
@@ -58,9 +59,14 @@ export function mountFindings(run) {
 
   for (const button of document.querySelectorAll(".violation .jump")) {
     button.addEventListener("click", () => {
-      showIncident(run, { time_ns: Number(button.dataset.time), node: button.dataset.node }, -1);
+      const { kind, time, node } = button.dataset;
+      showIncident(run, { kind, time_ns: Number(time), node }, -1);
       view.setTab("timeline");
     });
+  }
+  // Show the text in a quoted message as the timeline does.
+  for (const quote of document.querySelectorAll(":is(.violation, .cause, .anomaly) p > code")) {
+    quote.textContent = escapeText(unescapeJson(quote.textContent), Infinity);
   }
   // A figure already shows the operations of its anomaly.
   for (const [index, anomaly] of run.report.anomalies.entries()) {

@@ -8,6 +8,9 @@ export const endpointName = (run, endpoint) => escapeText(run.endpoints[endpoint
 /** Returns the escaped type of a message. */
 export const messageType = (run, row) => escapeText(run.kinds[run.messages.kind[row]] || "message", 40);
 
+/** Returns the name that explanations give to a transaction, such as `T30`, or null for another operation. */
+export const transactionName = ({ operations }, index) => (operations.f[operations.fIndex[index]] === "txn" ? `T${index}` : null);
+
 /** Returns the drop reason of a message, such as `partition` or `loss`, or "" if it has none. */
 export const dropReason = (run, row) => run.reasons[run.messages.reason[row]] ?? "";
 

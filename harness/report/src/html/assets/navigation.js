@@ -1,6 +1,6 @@
 // Navigation: selects a value, message, operation, event or time, and moves the window to it.
 
-import { anomalyEvent, exampleValue } from "./anomalies.js";
+import { anomalyEvent, exampleValue, violationEvent } from "./anomalies.js";
 import { defaultAxisName, diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound } from "./bins.js";
 import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
@@ -157,7 +157,7 @@ function showStorm(run) {
  */
 export function showIncident(run, incident, index) {
   const time = incident.time_ns;
-  const event = anomalyEvent(run, incident);
+  const event = index < 0 ? violationEvent(run, incident) : anomalyEvent(run, incident);
   const proofs = operationEvents(run, incident);
   const times = [time, ...proofs.map((proof) => run.events.time[proof])].sort((a, b) => a - b);
 

@@ -81,7 +81,8 @@ function drawStepNumber(context, frame, { tracks, trackIndex }, { row, endpoint,
 /** Draws a label above the right end of a node's track. Returns the box that it occupies. */
 function labelTrack(context, frame, { tracks, trackIndex }, endpoint, text) {
   const { middle, height } = tracks[trackIndex[endpoint]];
-  const [right, y] = [frame.right - 8, frame.top + middle - Math.min(14, height / 3)];
+  // Stay above the bar of a state, which reaches up to 13 pixels from the middle.
+  const [right, y] = [frame.right - 8, frame.top + middle - Math.min(22, 0.42 * height)];
   drawText(context, text, right, y, { color: "--bad", font: canvasFont(height > 24 ? 12 : 10, "bold"), align: "right", halo: true });
   return { left: right - context.measureText(text).width, right, y };
 }

@@ -13,7 +13,10 @@ const SEARCH_BATCH_EVENTS = 50_000;
  * if `signal` aborts.
  */
 export async function searchRun(run, text, onProgress = () => {}, signal = null) {
-  const pattern = new RegExp(text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/\s+/g, "\\s+"), "i");
+  const literal = text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/\s+/g, "\\s+");
+  // The name of an operation must match whole, or `T3` would also find `T30`.
+  const isName = /^(T|operation\s+)\d+$/i.test(text);
+  const pattern = new RegExp(isName ? `\\b${literal}\\b` : literal, "i");
   // Search the times only for text that looks like one. Otherwise every number would match some.
   const includesTime = /\d\.\d/.test(text);
   const isMatch = (event, payload = "") => {
