@@ -47,7 +47,7 @@ impl Engine {
                 }
             }
             (Observation::AssertionsLost(reason), _) => {
-                self.assertions.record_loss(&origin, reason)
+                self.assertions.record_loss(&origin, reason);
             }
             (Observation::DiskCall(call), _) => {
                 let journal = &mut self.cx.journal;

@@ -41,12 +41,12 @@ impl Engine {
             (ProcessInput::SpawnFailed(error), _) => {
                 diagnostics::log_spawn_failure(&self.origin(now, id), &error);
                 self.tell_fleet(now, id, |fleet, cx| {
-                    fleet.on_spawn_failed(now, process, &error, cx)
+                    fleet.on_spawn_failed(now, process, &error, cx);
                 });
             }
             (ProcessInput::PartialLine { prefix, len }, _) => {
                 self.tell_fleet(now, id, |fleet, _| {
-                    fleet.on_partial_line(now, process, &prefix, len)
+                    fleet.on_partial_line(now, process, &prefix, len);
                 });
             }
             (
@@ -66,7 +66,7 @@ impl Engine {
             }
             (ProcessInput::StdoutClosed, _) => {
                 self.tell_fleet(now, id, |fleet, cx| {
-                    fleet.on_stdout_closed(now, process, cx)
+                    fleet.on_stdout_closed(now, process, cx);
                 });
             }
             (ProcessInput::StdinClosed, _) => {
@@ -114,7 +114,7 @@ impl Engine {
             }
             (ProcessInput::Runaway(behavior), None) => {
                 self.tell_fleet(now, id, |fleet, cx| {
-                    fleet.fail_client(now, process, &behavior, cx)
+                    fleet.fail_client(now, process, &behavior, cx);
                 });
             }
             (
@@ -134,11 +134,11 @@ impl Engine {
             (ProcessInput::SimulatorLimit { reason, .. }, None) => {
                 let behavior = format!("cannot be simulated: {reason}");
                 self.tell_fleet(now, id, |fleet, cx| {
-                    fleet.fail_client(now, process, &behavior, cx)
+                    fleet.fail_client(now, process, &behavior, cx);
                 });
             }
             (ProcessInput::NeverIdle { is_throttled }, _) => {
-                self.on_never_idle(now, process, is_throttled)
+                self.on_never_idle(now, process, is_throttled);
             }
 
             // These events mean nothing for an adapter or a client program.
