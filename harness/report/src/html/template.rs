@@ -31,7 +31,9 @@ use crate::counterexample::Cluster;
 use crate::page::{self, Additions, Badge, Fact, Page, PageKind, safe_line};
 use crate::show::timeline;
 use crate::suite::baseline_section;
-use crate::summary::{baseline, describe_duration, format_fault_end};
+use crate::summary::{
+    CATCH_UP_HEADING, baseline, describe_duration, format_catch_up, format_fault_end, has_catch_up,
+};
 
 /// A table with more faults is collapsed.
 const MAX_OPEN_FAULTS: usize = 5;
@@ -308,6 +310,7 @@ fn faults(faults: &[FaultRecord]) -> Markup {
         return html! {};
     }
 
+    let has_catch_up = has_catch_up(faults);
     let table = html! {
         div.scroll tabindex="0" role="region" aria-label="Faults" {
             table {
@@ -318,9 +321,10 @@ fn faults(faults: &[FaultRecord]) -> Markup {
                         th.number scope="col" { "start" }
                         th.number scope="col" { "end" }
                         th.number scope="col" { "affected" }
+                        @if has_catch_up { th.number scope="col" { (CATCH_UP_HEADING) } }
                     }
                 }
-                tbody { @for fault in faults { (fault_row(fault)) } }
+                tbody { @for fault in faults { (fault_row(fault, has_catch_up)) } }
             }
         }
     };
@@ -331,7 +335,7 @@ fn faults(faults: &[FaultRecord]) -> Markup {
     }
 }
 
-fn fault_row(fault: &FaultRecord) -> Markup {
+fn fault_row(fault: &FaultRecord, has_catch_up: bool) -> Markup {
     html! {
         tr {
             th scope="row" { (safe_line(&fault.name)) }
@@ -347,6 +351,7 @@ fn fault_row(fault: &FaultRecord) -> Markup {
                 }
                 None => { td.number { "never" } td {} td {} }
             }
+            @if has_catch_up { td.number { (format_catch_up(fault)) } }
         }
     }
 }

@@ -25,7 +25,10 @@ use crate::shell;
 use crate::show::timeline;
 
 pub use findings::warnings;
-pub(crate) use findings::{format_fault_end, format_logs, is_reported, write_anomaly};
+pub(crate) use findings::{
+    CATCH_UP_HEADING, format_catch_up, format_fault_end, format_logs, has_catch_up, is_reported,
+    write_anomaly,
+};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 
 /// The length of a summary, and of its lists of anomalies, violations and faults.
