@@ -15,7 +15,7 @@ use swelkie_lab::interval::{Confidence, Moments, Proportion};
 
 use super::{
     ContenderOutcome, LatencySource, RankingMetric, finished_report, measure, reach_in_total,
-    reports,
+    reports, served_operations,
 };
 use crate::suite::{FaultActivity, RunResult, RunSummary, TestResults};
 
@@ -27,12 +27,12 @@ const CLEAR_FACTOR: f64 = 2.0;
 const CLEAR_FACTOR_IF_NOISY: f64 = 5.0;
 const FEW_OPERATIONS: u64 = 100;
 
-/// A contender counts as less reliable than a rival if its share of acknowledged values, or its
-/// number of successful operations, is below this fraction of the rival's.
+/// A contender counts as less reliable than a rival if its share of acknowledged values is below
+/// this fraction of the rival's.
 const MIN_RELATIVE_AVAILABILITY: f64 = 0.9;
 
 /// The factor by which a contender may be worse by one metric, if chance explains that, and still
-/// beat a rival by the other.
+/// beat a rival by the other. It may also serve fewer operations by this factor.
 const NEGLIGIBLE_FACTOR: f64 = 1.05;
 
 /// The number of standard errors by which two shares must differ, for a confidence of 95%.
@@ -113,13 +113,12 @@ fn succeeds_less(first: &TestResults, second: &TestResults) -> bool {
         let offered = [own_run, other_run].map(|run| run.metrics.count_of("ops.count"));
         let trials = offered[0].max(offered[1]);
         for (total, run) in [(&mut own, own_run), (&mut other, other_run)] {
-            let successes = run.metrics.count_of("ops.ok");
+            let successes = served_operations(run);
             *total += Proportion { successes, trials };
         }
     }
 
-    (own.successes as f64) < MIN_RELATIVE_AVAILABILITY * other.successes as f64
-        && share_is_lower(own, other)
+    own.successes as f64 * NEGLIGIBLE_FACTOR < other.successes as f64 && share_is_lower(own, other)
 }
 
 /// Returns the runs of `first` and `second` that have the same seed, in pairs.

@@ -461,8 +461,19 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
 /// Returns the spread of the number of operations that succeeded in a run.
 fn successful_operations(node: &TestResults) -> Option<Spread> {
     spread(node, |report| {
-        Ok(report.metrics.get("ops.ok").map(Metric::as_f64))
+        let has_operations = report.metrics.get("ops.ok").is_some();
+        Ok(has_operations.then(|| served_operations(report) as f64))
     })
+}
+
+/// Returns the number of operations that succeeded, including those whose correct answer is an error,
+/// such as a `cas` that finds another value.
+fn served_operations(report: &Report) -> u64 {
+    // `ops.ok` leaves out such errors, and `availability` leaves out the final reads.
+    let metrics = &report.metrics;
+    let share = metrics.get("availability").map_or(0.0, Metric::as_f64);
+    let served = (share * metrics.count_of("ops.count") as f64).round() as u64;
+    served.max(metrics.count_of("ops.ok"))
 }
 
 /// Returns the spread of the median time from a request to its reply, in milliseconds.
