@@ -379,6 +379,16 @@ fn cheapest_contender_within_the_limits_wins() {
 }
 
 #[test]
+fn contender_that_loses_a_few_values_does_not_win_within_the_limits() {
+    let comparison = Project::new().run(
+        "compare --time-limit 2 --node-count 9 --seed 1 --builtin sample --topology total \
+         --vary fanout=4,8 --assert 'broadcast.stable-latency.p50 < 600ms' --no-store",
+    );
+    let expected = "Of the valid contenders, only sample:fanout=8 met the limits.";
+    assert!(comparison.stdout.starts_with(expected), "{comparison}");
+}
+
+#[test]
 fn job_summary_has_the_conclusion_and_the_table() {
     let project = Project::new();
     let line = format!("compare --builtin flood --builtin hub --ci github --no-store {SHORT}");

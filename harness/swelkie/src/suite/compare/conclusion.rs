@@ -176,7 +176,17 @@ impl Writer<'_> {
                 let names = self.names(&eligible);
                 sentences.push(format!("{names} {}.", describe_reach(&eligible)));
             }
-            _ if has_limits => sentences.extend(self.name_cheapest(&eligible, contenders)),
+            _ if has_limits => {
+                // The user is choosing a node that should pass these limits in a test, so prefer a
+                // valid one to one that loses values, even if it loses too few to be less reliable.
+                let mut valid = eligible.clone();
+                valid.retain(|node| ContenderOutcome::of(node) == ContenderOutcome::Passed);
+                sentences.extend(if (1..eligible.len()).contains(&valid.len()) {
+                    self.name_cheapest(&valid, "valid contenders")
+                } else {
+                    self.name_cheapest(&eligible, contenders)
+                });
+            }
             _ => {
                 if let Some(answer) = self.name_unbeaten(&reliable) {
                     sentences.extend(answer);
