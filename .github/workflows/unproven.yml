@@ -32,6 +32,12 @@ jobs:
           npx playwright-core install --with-deps --no-shell chromium
           browser=$(node --print 'require("playwright-core").chromium.executablePath()')
           sudo ln --symbolic --force "$browser" /usr/bin/chromium
+      # Ubuntu's Firefox is a snap too.
+      - uses: mamba-org/setup-micromamba@v3
+      - name: Install Firefox
+        run: |
+          micromamba create --quiet --yes --prefix "$RUNNER_TEMP/firefox" --channel conda-forge firefox
+          sudo ln --symbolic --force "$RUNNER_TEMP/firefox/bin/firefox" /usr/bin/firefox
       - run: .ci/run
 
   systems:
