@@ -207,7 +207,10 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
     Some(Score {
         label: label(&metric.name, test.test.spec.workload()),
         measured,
-        limit: metric.limit.map(format_limit).unwrap_or_default(),
+        limit: metric
+            .limit
+            .map(|limit| format_limit(limit, metric.is_computed))
+            .unwrap_or_default(),
         shortfall,
         is_lower_bound,
     })
@@ -234,9 +237,13 @@ fn format_value(value: Metric, limit: Option<Limit>) -> String {
     }
 }
 
-/// Formats a limit without rounding it, such as `< 1,075 ms`.
-fn format_limit(limit: Limit) -> String {
+/// Formats a limit, such as `< 1,075 ms`. Rounds it only if it `is_computed`.
+fn format_limit(limit: Limit, is_computed: bool) -> String {
     let value = match limit.operand() {
+        Operand::Plain(number) if is_computed => three_digits(number),
+        Operand::Time(nanos) if is_computed => {
+            format!("{} ms", three_digits(nanos / NANOS_PER_MILLI))
+        }
         Operand::Plain(number) => number.to_string(),
         Operand::Percent(fraction) => exact_fraction(fraction),
         Operand::Time(nanos) if nanos % NANOS_PER_MILLI == 0.0 => {

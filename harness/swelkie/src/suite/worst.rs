@@ -27,6 +27,8 @@ pub(crate) struct TrackedMetric {
     pub name: String,
     /// The condition that the test sets. Without one, higher values are worse.
     pub limit: Option<Limit>,
+    /// `true` if the limit was computed from a baseline, and not written by the user.
+    pub is_computed: bool,
 }
 
 impl TrackedMetric {
@@ -34,6 +36,7 @@ impl TrackedMetric {
         TrackedMetric {
             name: name.into(),
             limit,
+            is_computed: false,
         }
     }
 
@@ -77,7 +80,10 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
         // A run with a malformed assertion does not start, so it has no metrics to track.
         if let Ok(assertion) = text.parse::<Assertion>() {
             let limit = assertion.limit();
-            tracked.push(TrackedMetric::new(assertion.name(), Some(limit)));
+            tracked.push(TrackedMetric {
+                is_computed: assertion.has_baseline(),
+                ..TrackedMetric::new(assertion.name(), Some(limit))
+            });
         }
     }
 
