@@ -11,7 +11,7 @@ use swelkie::{Harness, RunSpec, UsageError};
 use crate::arguments::TestArguments;
 use crate::error::usage_error;
 use crate::flags::OUTPUT;
-use crate::runner;
+use crate::{runner, terminal};
 
 /// The flag `--baseline`.
 #[derive(Args, Clone, Debug)]
@@ -38,7 +38,12 @@ impl BaselineFlag {
     pub(crate) fn read(&self) -> Result<Reference> {
         Ok(match &self.baseline {
             None => Reference::Absent,
-            Some(path) if path == Path::new("none") => Reference::First,
+            Some(path) if path == Path::new("none") => {
+                terminal::note(
+                    "with --baseline none, limits that refer to a baseline are not checked",
+                );
+                Reference::First
+            }
             Some(path) => Reference::Earlier(Baseline::read(path).map_err(usage_error)?),
         })
     }

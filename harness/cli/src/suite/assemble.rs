@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
 use swelkie::suite::{
-    self, BUILTIN_SUITES, Baseline, Seeds, SuiteBudget, SuiteFile, SuiteTest, TestCase,
+    self, BUILTIN_SUITES, Baseline, Seeds, SuiteBudget, SuiteFile, SuiteTest, TestCase, TestId,
 };
 use swelkie::{Faults, Harness, Keep, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
@@ -137,8 +137,16 @@ pub(super) fn assemble(
         }
     }
 
+    let all: Vec<TestId> = suites
+        .iter()
+        .flat_map(|suite| suite.file.tests.iter().map(|test| suite.id(test)).unique())
+        .collect();
+    let is_selection = cases.len() < all.len();
+    for case in &mut cases {
+        case.is_in_selection = is_selection;
+    }
     if let Some(baseline) = reference.earlier() {
-        baseline.pair_suite(&mut cases).map_err(usage_error)?;
+        baseline.pair_suite(&mut cases, &all).map_err(usage_error)?;
     }
 
     let name = match arguments.suites.iter().unique().count() {
@@ -308,6 +316,7 @@ impl LoadedSuite {
                 .map(|&(_, original)| original)
                 .collect();
             cases.push(TestCase {
+                id: Some(self.id(test_in_file)),
                 needs,
                 open_seeds: test.open_seeds(base_seed),
                 originals: own_originals,
@@ -356,6 +365,22 @@ impl LoadedSuite {
         match &self.origin {
             Origin::File { label: Some(label) } => format!("{label}: {name}"),
             _ => name.to_owned(),
+        }
+    }
+
+    /// Returns the names by which a baseline recognizes `test`.
+    fn id(&self, test: &SuiteTest) -> TestId {
+        // Identical tests of a built-in suite are one test, whichever of them are selected.
+        let mut first = test;
+        if self.is_builtin() {
+            let mut tests = self.file.tests.iter();
+            first = tests.find(|other| other.spec == test.spec).unwrap_or(test);
+        }
+        let file = self.default_name.split('/').next().unwrap_or_default();
+        TestId {
+            test: first.name.clone(),
+            file: file.to_owned(),
+            label: self.full_name(&first.name),
         }
     }
 

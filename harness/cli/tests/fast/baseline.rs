@@ -179,10 +179,11 @@ fn forgotten_baseline_is_an_error() {
 #[test]
 fn first_baseline_still_checks_fixed_limits_and_names_of_metrics() {
     let project = Project::new();
-    project.run(
+    let output = project.run(
         1,
         "suite ci.toml --baseline none --assert 'net.servers.msgs-per-op < 1'",
     );
+    assert_says(&output, "limits that refer to a baseline are not checked");
     let error = project.run(
         254,
         "suite ci.toml --baseline none --assert 'ops.okk >= baseline'",
@@ -251,6 +252,140 @@ fn test_that_the_baseline_lacks_is_new() {
     let line = "suite ci.toml --baseline base.json";
     assert_says(&project.run(0, line), "New since the baseline: extra.");
     assert_says(&project.run(0, &format!("{line} -q")), "were not checked");
+    project.run(0, &format!("{line} --only extra"));
+
+    let arguments = split_words(&format!("{line} --junit junit.xml --ci github"));
+    let mut command = common::command(project.path(), &arguments);
+    command.env("GITHUB_STEP_SUMMARY", "summary.md");
+    assert!(command.output().unwrap().status.success());
+    assert_says(&project.read("junit.xml"), "were not checked");
+    assert_says(&project.read("summary.md"), "were not checked");
+}
+
+#[test]
+fn limits_hold_however_the_files_are_given() {
+    let project = Project::new();
+    // The other files have tests with the same names, but with other conditions and no limits.
+    let other = SUITE
+        .replace("rate = 50", "rate = 20")
+        .replace("assert", "# assert");
+    fs::create_dir(project.path().join("sub")).unwrap();
+    project.write("other.toml", &other);
+    project.write("sub/ci.toml", &other);
+
+    let check = |status, files: &str| {
+        let line = format!("suite {files} --baseline base.json --builtin flood-retry --only cost");
+        project.run(status, &line)
+    };
+    for before in ["ci.toml", "ci.toml other.toml"] {
+        project.save(&format!("suite {before} --baseline none --seed 7"));
+        for after in ["ci.toml", "ci.toml other.toml", "other.toml sub/../ci.toml"] {
+            assert_says(&check(1, after), "+100% limit not met");
+        }
+    }
+
+    project.save("suite ci.toml sub/ci.toml --baseline none --seed 7");
+    assert_says(&check(1, "sub/ci.toml ci.toml"), "+100% limit not met");
+    check(254, "sub/../ci.toml sub/ci.toml");
+}
+
+#[test]
+fn challenge_is_recognized_in_the_baseline_of_several() {
+    let project = Project::new();
+    let flags = "--builtin hub --sim --time-limit 2 --only '3e burst'";
+    project.save(&format!(
+        "suite glomers/3d glomers/3e {flags} --only '3d burst'"
+    ));
+    let results = project.json(&format!("suite glomers/3e {flags} --baseline base.json"));
+    assert_eq!(results["baseline"]["tests"][0]["is_new"], false);
+}
+
+#[test]
+fn test_that_only_looks_new_is_refused() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --baseline base.json";
+    let renamed = SUITE.replace("\"cost\"", "\"price\"");
+    project.write("ci.toml", &renamed);
+    assert_says(&project.run(254, line), "which lacks it, but has `cost`");
+    project.run(254, &format!("{line} --only price"));
+    project.run(254, &format!("{line} --shard 2/2"));
+
+    project.write("ci.toml", &renamed.replace("later", "last"));
+    project.run(254, line);
+    project.write(
+        "ci.toml",
+        &renamed
+            .replace("later", "last")
+            .replace("assert", "# assert"),
+    );
+    assert_says(&project.run(254, line), "none of the suite's tests");
+
+    project.write("ci.toml", SUITE);
+    project.save("suite ci.toml --baseline none --only later --store part");
+    for baseline in ["base.json", "part/suite/ci-1"] {
+        let error = project.run(254, &format!("suite ci.toml --baseline {baseline}"));
+        assert_says(&error, "made from a part of the suite");
+    }
+
+    project.save("suite ci.toml --baseline none --builtin broken-never-gossip");
+    let error = project.run(254, &format!("{line} --only later"));
+    assert_says(&error, "skipped or did not finish in the baseline");
+}
+
+#[test]
+fn failed_run_yields_neither_a_limit_nor_a_claim_about_latency() {
+    let project = Project::new();
+    project.save(&format!(
+        "{TEST} --builtin broken-never-gossip --seed 1 --test-count 3"
+    ));
+
+    let line = format!("{TEST} --builtin flood --baseline base.json");
+    let limit = "--assert 'broadcast.stable-latency.max <= baseline + 10%'";
+    assert_says(
+        &project.run(254, &format!("{line} {limit}")),
+        "run with seed 1 failed",
+    );
+
+    let results = project.json(&line);
+    let latency = &results["baseline"]["tests"][0]["figures"][3];
+    assert_eq!(latency["metric"], "broadcast.stable-latency.max");
+    assert!(latency["baseline"].as_f64() > latency["current"].as_f64());
+    assert_eq!(latency["trend"], "not-comparable");
+}
+
+#[test]
+fn run_that_missed_its_limit_can_become_the_baseline() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --only cost --builtin flood-retry --baseline base.json";
+    project.save(line);
+    assert_says(&project.run(0, line), "The figures are the same");
+}
+
+#[test]
+fn computed_limit_is_shown_rounded() {
+    let project = Project::new();
+    let limit = "--assert 'net.servers.msgs-per-op <= 99.61959183 (baseline 90.5632653 + 10%)'";
+    let summary = project.run(0, &format!("{TEST} --builtin flood --test-count 2 {limit}"));
+    assert_says(&summary, "<= 99.6 ");
+}
+
+#[test]
+fn results_of_the_first_release_are_refused() {
+    let project = Project::new();
+    let store = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/0.1.0/store");
+    for old in [
+        "broadcast/2027-01-05T10-44-14-1",
+        "broadcast/2027-01-05T10-44-14-1/results.json",
+        "suite/ci-1",
+    ] {
+        let line = format!(
+            "{TEST} --builtin flood --baseline '{}'",
+            store.join(old).display()
+        );
+        let error = project.run(254, &line);
+        assert_says(&error, "an older Swelkie");
+        assert_says(&error, "make a new baseline");
+    }
 }
 
 #[test]
@@ -383,6 +518,10 @@ fn unusable_baseline_gets_one_error() {
         (
             valid.replace("\"ops.fail\":0", "\"ops.fail\":1e300"),
             "no run can have measured",
+        ),
+        (
+            valid.replace("\"ops.fail\":0", "\"ops.fail\":\"0\""),
+            "expected a number",
         ),
     ] {
         project.write("bad.json", &contents);

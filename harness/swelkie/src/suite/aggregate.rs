@@ -9,7 +9,7 @@ use serde::Serialize;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_protocol::text::counted;
 
-use super::baseline::{TestBaseline, relative_limits};
+use super::baseline::unchecked_limits;
 use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestResults, format_seeds};
 
 /// The failed runs that share a kind of anomaly, displayed as `lost in 3 runs (seeds 4, 19, 33)`.
@@ -133,14 +133,7 @@ pub(super) fn named_warnings(
     }
 
     for TestResults { test, .. } in tests {
-        if matches!(test.baseline, Some(TestBaseline::New))
-            && relative_limits(&test.spec).next().is_some()
-        {
-            lines.push(format!(
-                "{}: the baseline lacks this test, so the limits that refer to it were not checked",
-                test.name
-            ));
-        }
+        lines.extend(unchecked_limits(test).map(|line| format!("{}: {line}", test.name)));
     }
 
     lines.extend(merge_warnings(tests.iter().flat_map(|test| test.runs)).coverage_lines());

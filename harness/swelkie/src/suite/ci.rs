@@ -7,6 +7,7 @@ use swelkie_protocol::text::counted;
 use swelkie_report::ci;
 
 use super::aggregate::weak_pass_warnings;
+use super::baseline::unchecked_limits;
 use super::{Counts, Results, RunOutcome, RunResult, RunStatus, RunSummary, TestCase};
 
 /// Converts a run for CI reports. Returns `None` if the run's report was not kept (see
@@ -43,7 +44,10 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     cases.extend(incomplete_case(results));
 
     for test in &results.tests {
-        let warnings = weak_pass_warnings(test.runs);
+        let mut warnings = weak_pass_warnings(test.runs);
+        if test.runs.iter().all(RunResult::passed) {
+            warnings.extend(unchecked_limits(test.test).map(str::to_owned));
+        }
         let (status, headline) = match test.gap() {
             Some(gap) => (ci::Status::Error, format!("{gap}; {}", gap.help())),
             None if warnings.is_empty() => continue,

@@ -19,12 +19,18 @@ pub fn json(results: &Results) -> Value {
     let mut json = summary_json(results);
     for (index, test) in results.tests.iter().enumerate() {
         let entry = &mut json["tests"][index];
+        if let Some(id) = &test.test.id {
+            entry["id"] = json!(id);
+        }
         entry["spec"] = json!(portable_here(&test.test.spec));
         entry["warnings"] = warnings(test.runs).into();
         if let Some(gap) = test.gap() {
             entry["incomplete"] = gap.to_string().into();
         }
         entry["runs"] = test.runs.iter().map(run_json).collect();
+    }
+    if results.is_partial() {
+        json["partial"] = true.into();
     }
     if let Some(changes) = &results.baseline {
         json["baseline"] = json!(changes);

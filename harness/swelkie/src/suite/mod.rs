@@ -53,7 +53,7 @@ use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
 pub use baseline::{
-    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, compare_run,
+    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, TestId, compare_run,
     embed_input_files, verify_relative_limits,
 };
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
@@ -94,6 +94,12 @@ pub enum SuiteKind {
 pub struct TestCase {
     /// The name of the test, unique within the suite.
     pub name: String,
+    /// The names by which a baseline recognizes the test, if it belongs to a suite.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<TestId>,
+    /// `true` if the command has left out other tests of the suite, as `--only` does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_selection: bool,
     /// The specification of every run, apart from its seed.
     pub spec: RunSpec,
     /// The settings of the harness for every run.
@@ -141,6 +147,8 @@ impl TestCase {
     pub fn new(name: impl Into<String>, spec: RunSpec) -> TestCase {
         TestCase {
             name: name.into(),
+            id: None,
+            is_in_selection: false,
             seeds: Seeds::List(vec![spec.seed().0]),
             spec,
             harness: Harness::default(),

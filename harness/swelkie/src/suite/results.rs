@@ -118,6 +118,13 @@ impl<'a> Results<'a> {
         }
     }
 
+    /// Returns `true` if the results lack some tests of the suite, as with `--only` or in a shard.
+    pub(super) fn is_partial(&self) -> bool {
+        // The stages of a hunt have no id, and need not all run.
+        let planned = self.suite.iter().filter(|test| test.id.is_some()).count();
+        self.tests.len() < planned || self.suite.iter().any(|test| test.is_in_selection)
+    }
+
     /// Returns the runs of all tests.
     pub fn runs(&self) -> impl Iterator<Item = &'a RunResult> {
         self.tests.iter().flat_map(|test| test.runs)

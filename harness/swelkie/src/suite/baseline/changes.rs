@@ -1,9 +1,9 @@
 //! Works out how the figures and the verdicts of each test have changed since the baseline.
 
 use itertools::Itertools as _;
-use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::Limit;
 use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
+use swelkie_checkers::{Metric, Validity};
 use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit, VerdictChange};
 use swelkie_store::report::Report;
 
@@ -89,7 +89,13 @@ fn compare_test<'a>(
     }
     changes.paired_runs = pairs.len() as u64;
 
+    let has_relative_limits = relative_limits(&test.spec).next().is_some();
     for PairedRun { old, new, .. } in &pairs {
+        // The old run may have missed a limit that referred to an even older baseline. An unchanged
+        // node meets that limit now, so do not report the pass as a change.
+        if has_relative_limits && old.is_sound() && new.validity == Some(Validity::Valid) {
+            continue;
+        }
         if let (Some(baseline), Some(current)) = (old.validity, new.validity)
             && baseline != current
         {
@@ -191,10 +197,16 @@ impl Figure<'_> {
         }
 
         // Nodes that fail, for example by losing values, can look cheap and fast. The side with the
-        // better figure must therefore have done its job in every run.
+        // better figure must therefore have done its job in every run. A latency needs that of both
+        // sides, because a value that never arrives can also look merely slow.
+        let is_old_sound = self.pairs.iter().all(|pair| pair.old.is_sound());
+        let is_new_sound = self.pairs.iter().all(|pair| pair.new.is_sound());
+        if self.unit == Unit::Milliseconds && !(is_old_sound && is_new_sound) {
+            return Trend::NotComparable;
+        }
         match self.prefers_higher().map(|higher| higher == has_risen) {
-            Some(true) if self.pairs.iter().all(|pair| pair.new.is_sound()) => Trend::Better,
-            Some(false) if self.pairs.iter().all(|pair| pair.old.is_sound()) => Trend::Worse,
+            Some(true) if is_new_sound => Trend::Better,
+            Some(false) if is_old_sound => Trend::Worse,
             Some(_) => Trend::NotComparable,
             None => Trend::Changed,
         }

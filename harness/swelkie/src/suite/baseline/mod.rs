@@ -12,6 +12,7 @@
 mod changes;
 mod conditions;
 mod figures;
+mod identity;
 mod read;
 
 use std::collections::BTreeSet;
@@ -30,12 +31,16 @@ use crate::plan::{Plan, catalog};
 pub(super) use changes::compare;
 pub use changes::compare_run;
 pub(super) use figures::select_figures;
+pub use identity::TestId;
 pub use read::{ReadBaselineError, embed_input_files};
 
 /// The results of an earlier command. They serialize as a subset of the JSON of a suite.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Baseline {
     version: u32,
+    /// `true` if the command left out some tests of its suite, as with `--only` or in a shard.
+    #[serde(default)]
+    partial: bool,
     tests: Vec<EarlierTest>,
 }
 
@@ -43,6 +48,8 @@ pub struct Baseline {
 #[derive(Debug, Serialize, Deserialize)]
 struct EarlierTest {
     name: String,
+    /// See [`TestCase::id`].
+    id: Option<TestId>,
     /// The options, in their [portable](crate::portable::portable) form.
     spec: RunSpec,
     /// The runs. [`Baseline::read`] keeps only the completed ones, and sorts them by seed.
@@ -55,7 +62,7 @@ struct EarlierTest {
 pub enum TestBaseline {
     /// Nothing, because the command is making a baseline.
     First,
-    /// Nothing, because the baseline has no result for the test.
+    /// Nothing, because the test has been added since the baseline was made.
     New,
     /// The runs of the same test in the baseline.
     Earlier {
@@ -83,7 +90,7 @@ pub enum OpenSeeds {
 #[error("cannot compare test `{}` with the baseline: {reason}", short(.test))]
 pub struct MismatchError {
     test: String,
-    reason: Mismatch,
+    reason: Box<Mismatch>,
 }
 
 const REMAKE: &str = "make a new baseline with --baseline none --json";
@@ -97,27 +104,60 @@ enum Mismatch {
          help: use the seeds of the baseline, or {REMAKE}"
     )]
     Seed { seed: u64, known: String },
+    #[error("the baseline has none of the suite's tests\nhelp: check its path, or {REMAKE}")]
+    OtherSuite,
+    #[error(
+        "its limits refer to the baseline, which lacks it, but has `{}`\n\
+         help: if you have renamed or removed a test, {REMAKE}",
+        short(.0)
+    )]
+    Renamed(String),
+    #[error(
+        "its limits refer to the baseline, which was made from a part of the suite without it\n\
+         help: run the same part, or {REMAKE}"
+    )]
+    LeftOut,
+    #[error(
+        "it was skipped or did not finish in the baseline\n\
+         help: select the other tests with --only, or {REMAKE}"
+    )]
+    NoRuns,
+    #[error(
+        "the baseline's run with seed {seed} failed, so no limit can refer to it\n\
+         help: with a node that works, {REMAKE}"
+    )]
+    Failed { seed: u64 },
     #[error(
         "the baseline has no value of {metric} for seed {seed}\n\
-         help: the limit may be newer than the baseline, or that run failed; {REMAKE}"
+         help: the limit may be newer than the baseline; {REMAKE}"
     )]
     Figure { metric: String, seed: u64 },
     #[error(transparent)]
     Plan(#[from] UsageError),
 }
 
+impl Mismatch {
+    fn of(self, test: &TestCase) -> MismatchError {
+        MismatchError {
+            test: test.name.clone(),
+            reason: Box::new(self),
+        }
+    }
+}
+
 impl Baseline {
-    /// Pairs each of the `tests` of a suite with the baseline's test of the same name.
+    /// Pairs each of the selected `tests` of a suite with the same test in the baseline. `all` lists
+    /// the tests of the suite, whether they are selected or not.
     ///
     /// # Errors
     /// Returns an error if a test has other conditions than its counterpart, or if the baseline
-    /// lacks a figure that a limit refers to.
-    pub fn pair_suite(&self, tests: &mut [TestCase]) -> Result<(), MismatchError> {
+    /// lacks a figure that a limit refers to. Only a test that is clearly new may lack its figures.
+    pub fn pair_suite(&self, tests: &mut [TestCase], all: &[TestId]) -> Result<(), MismatchError> {
         // The output of `swelkie test` names its test after the workload. Unless the suite has a
         // test of that name, the options tell which of its tests are meant.
         if let [earlier] = &self.tests[..]
-            && earlier.name == earlier.spec.workload()
-            && tests.iter().all(|test| test.name != earlier.name)
+            && earlier.id.is_none()
+            && all.iter().all(|id| id.test != earlier.name)
         {
             let distances: Vec<usize> = tests.iter().map(|test| earlier.distance(test)).collect();
             let nearest = distances.iter().min();
@@ -127,9 +167,27 @@ impl Baseline {
             return Ok(());
         }
 
+        let earlier_ids: Vec<TestId> = self.tests.iter().map(EarlierTest::id).collect();
+        let find = |id: &TestId| id.find(all, &earlier_ids);
+        let remaining: BTreeSet<usize> = all.iter().filter_map(find).collect();
+        let vanished = (0..self.tests.len()).find(|index| !remaining.contains(index));
+
         for test in tests {
-            let earlier = self.tests.iter().find(|earlier| earlier.name == test.name);
-            pair(test, earlier)?;
+            if remaining.is_empty() {
+                return Err(Mismatch::OtherSuite.of(test));
+            }
+
+            // A new test runs without its limits, so rule out that it only looks new.
+            let index = test.id.as_ref().and_then(find);
+            if index.is_none() && relative_limits(&test.spec).next().is_some() {
+                if let Some(vanished) = vanished {
+                    return Err(Mismatch::Renamed(self.tests[vanished].name.clone()).of(test));
+                }
+                if self.partial {
+                    return Err(Mismatch::LeftOut.of(test));
+                }
+            }
+            pair(test, index.map(|index| &self.tests[index]))?;
         }
         Ok(())
     }
@@ -159,19 +217,25 @@ impl Baseline {
     }
 }
 
-/// Pairs `test` with `earlier`, or marks it as new if the baseline has no result for it.
+/// Pairs `test` with `earlier`, or marks it as new if there is none.
 fn pair(test: &mut TestCase, earlier: Option<&EarlierTest>) -> Result<(), MismatchError> {
-    let Some(earlier) = earlier.filter(|earlier| !earlier.runs.is_empty()) else {
+    let Some(earlier) = earlier else {
         test.baseline = Some(TestBaseline::New);
         return Ok(());
     };
-    earlier.pair(test).map_err(|reason| MismatchError {
-        test: test.name.clone(),
-        reason,
-    })
+    earlier.pair(test).map_err(|reason| reason.of(test))
 }
 
 impl EarlierTest {
+    /// Returns the names of the test. A test from outside a suite has only one.
+    fn id(&self) -> TestId {
+        self.id.clone().unwrap_or_else(|| TestId {
+            test: self.name.clone(),
+            file: String::new(),
+            label: self.name.clone(),
+        })
+    }
+
     /// Returns the number of conditions in which `test` differs from this one.
     fn distance(&self, test: &TestCase) -> usize {
         Conditions::new(&self.spec, &test.spec)
@@ -180,6 +244,9 @@ impl EarlierTest {
     }
 
     fn pair(&self, test: &mut TestCase) -> Result<(), Mismatch> {
+        if self.runs.is_empty() {
+            return Err(Mismatch::NoRuns);
+        }
         let conditions = Conditions::new(&self.spec, &test.spec);
         if let Some(difference) = conditions.differences().next() {
             return Err(Mismatch::Conditions(difference));
@@ -225,6 +292,9 @@ impl EarlierTest {
             // Even endless seeds soon reach one that the baseline lacks.
             for seed in (0..).map_while(|index| test.seeds.get(index)) {
                 let run = RunFigures::find(&self.runs, seed, 1).ok_or_else(|| missing(seed))?;
+                if !run.is_sound() {
+                    return Err(Mismatch::Failed { seed });
+                }
                 if run.figures.get(limit.name()).is_none() {
                     let metric = limit.name().to_owned();
                     return Err(Mismatch::Figure { metric, seed });
@@ -267,9 +337,16 @@ impl TestBaseline {
 }
 
 /// Iterates over the limits of `spec` that refer to a baseline.
-pub(super) fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = RelativeAssertion> {
+fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = RelativeAssertion> {
     let texts = spec.assertions().iter();
     texts.filter_map(|text| RelativeAssertion::parse(text))
+}
+
+/// Returns a warning if `test` is new, and has therefore run without some of its limits.
+pub(super) fn unchecked_limits(test: &TestCase) -> Option<&'static str> {
+    let is_new = matches!(test.baseline, Some(TestBaseline::New));
+    (is_new && relative_limits(&test.spec).next().is_some())
+        .then_some("the baseline lacks this test, so the limits that refer to it were not checked")
 }
 
 /// Checks the metrics and the units of the limits of `spec` that refer to a baseline.

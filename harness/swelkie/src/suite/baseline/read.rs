@@ -48,7 +48,10 @@ enum Reason {
     Json(#[from] serde_json::Error),
     #[error("it has no results of tests\n{EXPECTED}")]
     NoResults,
-    #[error("it has neither the results.json of a run nor the {SUITE_FILE} of a suite\n{EXPECTED}")]
+    #[error(
+        "it has neither the results.json of a run nor the {SUITE_FILE} of a suite\n\
+         help: check the path; if an older Swelkie has stored this suite, {REMAKE}"
+    )]
     OtherDirectory,
     #[error("{}", safe(&.0.to_string()))]
     Report(#[from] ParseError),
@@ -61,6 +64,8 @@ enum Reason {
          help: an older Swelkie or another command has written it; {REMAKE}"
     )]
     NoOptions,
+    #[error("an older Swelkie has written it, which measured differently\nhelp: {REMAKE}")]
+    OldRun,
     #[error("it does not contain the fault schedule or topology of its run\nhelp: {REMAKE}")]
     NoInputs,
     #[error("it has a figure that no run can have measured")]
@@ -96,11 +101,13 @@ impl Baseline {
     pub fn save(results: &Results, directory: &Path) -> io::Result<()> {
         let tests = results.tests.iter().map(|results| EarlierTest {
             name: results.test.name.clone(),
+            id: results.test.id.clone(),
             spec: portable_here(&results.test.spec),
             runs: results.runs.iter().filter_map(RunFigures::of_run).collect(),
         });
         let baseline = Baseline {
             version: VERSION,
+            partial: results.is_partial(),
             tests: tests.collect(),
         };
         regular_file::write(&directory.join(SUITE_FILE), serde_json::to_vec(&baseline)?)
@@ -160,6 +167,12 @@ fn from_report(report: &Report, mut spec: RunSpec) -> Result<Baseline, Reason> {
         return Err(Reason::Unfinished);
     }
 
+    // Release 0.1.0 defined the stable latency differently. Its reports have the same format
+    // version, but lack this field.
+    if report.run.started_subsec_ns.is_none() {
+        return Err(Reason::OldRun);
+    }
+
     if let Some(contents) = &report.run.input_files {
         spec = contents.or(&spec);
     }
@@ -173,11 +186,13 @@ fn from_report(report: &Report, mut spec: RunSpec) -> Result<Baseline, Reason> {
 
     let test = EarlierTest {
         name: spec.workload().to_owned(),
+        id: None,
         spec,
         runs: vec![RunFigures::of_report(report)],
     };
     Ok(Baseline {
         version: VERSION,
+        partial: false,
         tests: vec![test],
     })
 }
