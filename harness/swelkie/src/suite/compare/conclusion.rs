@@ -12,9 +12,9 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity, three_digits};
 use swelkie_protocol::units::percent;
 
-use super::display::format_operations;
 use super::evidence::{acknowledged, is_lower, loses_more, most_reliable, refuses_more};
 use super::limits::meets_limits;
+use super::table::format_operations;
 use super::{
     ContenderOutcome, LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure,
     messages_per_value, reached_all, registry_entry, reports, successful_operations,

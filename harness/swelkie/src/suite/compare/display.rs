@@ -1,14 +1,12 @@
 //! Presents the ranking of `swelkie compare` in the terminal and as an HTML page. Both begin with
-//! the conclusion. The table has one row for each contender, which is a program or a built-in node,
-//! and which the code calls `node`. A survey is a comparison of all strategies.
+//! the conclusion, which the [table](super::table) follows. A survey is a comparison of all strategies.
 
 use std::path::Path;
 
 use itertools::Itertools as _;
 use swelkie_checkers::{AnomalyKind, ViolationKind};
 use swelkie_lab::experiment::html::tradeoff::{self, Contender, Tradeoff};
-use swelkie_protocol::Priority;
-use swelkie_protocol::text::{counted, excerpt, grouped, list, table, three_digits};
+use swelkie_protocol::text::{counted, excerpt, grouped, list, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::page::{Badge, Fact, Page};
 use swelkie_report::shell;
@@ -18,25 +16,18 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::conclusion::Conclusion;
-use super::latency::{LatencySource, MEDIAN, Obstacle};
-use super::limits::{format_worst, limited_metrics, meets_limits};
+use super::latency::LatencySource;
+use super::limits::meets_limits;
+use super::table::Medium;
 use super::{
-    ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
-    measure, median_operation_latency, messages_per_value, reach_with_range, reached_all,
-    registry_entry, reports, spread, successful_operations,
+    ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, left_topology, measure,
+    messages_per_value, reach_with_range, reached_all, reports,
 };
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
 use crate::suite::failures::write_skipped;
-use crate::suite::table::{Table, describe_ignored, write_seeds, write_verdict};
+use crate::suite::table::{describe_ignored, write_seeds, write_verdict};
 use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
-
-/// The width into which the table for the terminal is fitted.
-const MAX_WIDTH: usize = 100;
-
-/// The minimum width to which the column of names is wrapped. If the table is still too wide, other
-/// columns are left out.
-const MIN_NAME_WIDTH: usize = 20;
 
 /// The length at which a name is truncated. It is long enough for the name of a strategy with its
 /// parameters.
@@ -45,108 +36,8 @@ const MAX_NAME_LENGTH: usize = 100;
 /// The caveat before the results if runs are missing.
 const INCOMPLETE: &str = "Some runs are missing, so these results may change.";
 
-/// The maximum number of kinds of anomaly that a line names.
-const MAX_NAMED: usize = 2;
-
-/// The place where a table is shown.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Medium {
-    /// Shows only the median of the runs.
-    Terminal,
-    /// Also shows the range of the runs, in a second line of the cell.
-    Page,
-}
-
-/// A column of numbers.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Figure {
-    Metric(RankingMetric),
-    /// The messages between nodes, per acknowledged value.
-    MessagesPerValue,
-    /// The median latency of the values with one priority.
-    Priority(Priority),
-    /// The fraction of acknowledged values that reached all nodes.
-    Reach,
-    /// The number of operations that succeeded.
-    Successes,
-    /// The median time from a request to its reply.
-    OperationLatency,
-    /// The worst value of the metric of the limit with this index.
-    Limit(usize),
-}
-
-impl Figure {
-    /// The columns in their order, apart from those of limits. Lost values have no column of their own, because `Reach` shows
-    /// them as a share.
-    const ALL: [Figure; 11] = [
-        Figure::Successes,
-        Figure::OperationLatency,
-        Figure::Reach,
-        Figure::MessagesPerValue,
-        Figure::Metric(RankingMetric::Messages),
-        Figure::Metric(RankingMetric::MedianLatency),
-        Figure::Metric(RankingMetric::MaxLatency),
-        Figure::Priority(Priority::Urgent),
-        Figure::Priority(Priority::Normal),
-        Figure::Priority(Priority::Bulk),
-        Figure::Metric(RankingMetric::Bytes),
-    ];
-
-    fn of(metric: RankingMetric) -> Figure {
-        match metric {
-            RankingMetric::Lost => Figure::Reach,
-            other => Figure::Metric(other),
-        }
-    }
-
-    /// Returns the title of the column, in two lines.
-    fn title(self) -> String {
-        let title = match self {
-            Figure::Limit(index) => return format!("worst,\nlimit {}", index + 1),
-            Figure::Metric(RankingMetric::Messages) => "messages\nper op",
-            Figure::MessagesPerValue => "messages\nper value",
-            Figure::Metric(RankingMetric::MedianLatency) => "median\nlatency",
-            Figure::Metric(RankingMetric::MaxLatency) => "max\nlatency",
-            Figure::Priority(Priority::Urgent) => "median,\nurgent",
-            Figure::Priority(Priority::Normal) => "median,\nnormal",
-            Figure::Priority(Priority::Bulk) => "median,\nbulk",
-            Figure::Metric(RankingMetric::Bytes) => "bytes\nper op",
-            Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
-            Figure::Successes => "ok\nops",
-            Figure::OperationLatency => "op\nlatency",
-        };
-        title.to_owned()
-    }
-
-    /// Returns the cell of `node`, or `None` if nothing was measured.
-    fn cell(self, node: &TestResults, medium: Medium, source: LatencySource) -> Option<String> {
-        let (metric, Spread { median, min, max }) = match self {
-            Figure::Metric(metric) => (metric, measure(node, metric, source)?),
-            Figure::MessagesPerValue => (RankingMetric::Messages, messages_per_value(node)?),
-            Figure::Priority(priority) => (
-                RankingMetric::MedianLatency,
-                spread(node, |report| {
-                    source.latency(report, Some(priority), MEDIAN)
-                })?,
-            ),
-            Figure::Reach => return format_reach(node, medium),
-            Figure::Limit(index) => return format_worst(node, index),
-            Figure::Successes => {
-                let Spread { median, min, max } = successful_operations(node)?;
-                let range = [min, max].map(format_operations);
-                return Some(with_range(format_operations(median), range, medium));
-            }
-            // The column of the median latency already shows this figure.
-            Figure::OperationLatency if source == LatencySource::Operations => return None,
-            Figure::OperationLatency => (
-                RankingMetric::MedianLatency,
-                median_operation_latency(node)?,
-            ),
-        };
-        let range = [min, max].map(three_digits);
-        Some(with_range(metric.format(median), range, medium))
-    }
-}
+/// The maximum number of contenders or kinds of anomaly that a line names.
+pub(super) const MAX_NAMED: usize = 2;
 
 impl RankingMetric {
     pub(super) fn format(self, value: f64) -> String {
@@ -337,7 +228,7 @@ impl Ranking<'_> {
     }
 
     /// Returns `true` if the workload spreads values, so that a cost is given per value.
-    fn spreads_values(&self) -> bool {
+    pub(super) fn spreads_values(&self) -> bool {
         let mut nodes = self.results.tests.iter();
         nodes.any(|node| messages_per_value(node).is_some())
     }
@@ -356,7 +247,7 @@ impl Ranking<'_> {
         counts.total() > 0 && counts.skipped == 0 && self.results.shard_problems.is_empty()
     }
 
-    fn has_losses(&self) -> bool {
+    pub(super) fn has_losses(&self) -> bool {
         let mut shares = self.results.tests.iter().filter_map(reached_all);
         shares.any(|share| share < 1.0)
     }
@@ -406,245 +297,6 @@ impl Ranking<'_> {
         parts.join(", ")
     }
 
-    /// Returns all columns of numbers, in their order.
-    fn figures(&self) -> Vec<Figure> {
-        let limits = self.results.tests.first().map(limited_metrics);
-        let limits = (0..limits.unwrap_or_default().len()).map(Figure::Limit);
-        Figure::ALL.into_iter().chain(limits).collect()
-    }
-
-    /// Returns the table for the terminal, which fits [`MAX_WIDTH`] unless it has too many columns.
-    fn terminal_table(&self) -> Table {
-        let mut figures = self.figures();
-
-        // The columns about operations go first if they do not tell the contenders apart.
-        let operations = [Figure::OperationLatency, Figure::Successes];
-        let (mut expendable, telling): (Vec<Figure>, Vec<Figure>) =
-            operations.into_iter().partition(|figure| {
-                let nodes = self.results.tests.iter();
-                nodes
-                    .map(|node| figure.cell(node, Medium::Terminal, self.source))
-                    .all_equal()
-            });
-        let uniform = expendable.clone();
-        expendable.extend([
-            Figure::Metric(RankingMetric::Bytes),
-            Figure::Metric(RankingMetric::MaxLatency),
-        ]);
-        if self.kind == RankingKind::Survey {
-            // A survey can also do without these columns. Its recommendations use the messages per
-            // operation, and its `tolerates` column says which strategies may miss nodes.
-            expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
-        }
-        expendable.extend(telling);
-        expendable.push(Figure::Metric(RankingMetric::MedianLatency));
-        expendable.retain(|&figure| figure != Figure::of(self.metric));
-
-        let mut table = self.table(&figures, Medium::Terminal);
-        for dropped in expendable {
-            let mut widths = table::widths(&table.rows);
-            // Drop the uniform columns and the column of bytes rather than wrap a long name. For
-            // any other column, try wrapping the names first.
-            if !uniform.contains(&dropped) && dropped != Figure::Metric(RankingMetric::Bytes) {
-                widths[0] = widths[0].min(MIN_NAME_WIDTH);
-            }
-            if table::total_width(&widths) <= MAX_WIDTH {
-                break;
-            }
-            figures.retain(|&figure| figure != dropped);
-            table = self.table(&figures, Medium::Terminal);
-        }
-
-        let mut shared = Vec::new();
-        for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
-            let cell = figure.cell(&self.results.tests[0], Medium::Terminal, self.source);
-            let title = figure.title().replace('\n', " ");
-            shared.extend(cell.map(|cell| format!("{title} {cell}")));
-        }
-        if !shared.is_empty() {
-            table.note(&format!(
-                "the same for all contenders: {}",
-                shared.join(", ")
-            ));
-        }
-
-        let widths = table::widths(&table.rows);
-        let others = table::total_width(&widths) - widths[0];
-        let name_width = MAX_WIDTH.saturating_sub(others).max(MIN_NAME_WIDTH);
-        for row in &mut table.rows[1..] {
-            row[0] = wrap_name(&row[0], name_width);
-        }
-        table
-    }
-
-    fn table(&self, figures: &[Figure], medium: Medium) -> Table {
-        let nodes = &self.results.tests;
-        // Leave out the columns that no contender has a figure for. Some figures exist only for
-        // workloads that spread values, such as broadcast.
-        let figures: Vec<Figure> = figures
-            .iter()
-            .copied()
-            .filter(|figure| {
-                nodes
-                    .iter()
-                    .any(|node| figure.cell(node, medium, self.source).is_some())
-            })
-            .collect();
-
-        let unbeaten = self.unbeaten();
-        let mut rows = Vec::new();
-        for node in nodes {
-            let is_unbeaten = unbeaten
-                .iter()
-                .any(|other| other.test.name == node.test.name);
-            let mut row = vec![self.label(node)];
-            match self.kind {
-                // A single unbeaten contender is already plain from the conclusion.
-                RankingKind::Comparison if is_unbeaten && unbeaten.len() > 1 => {
-                    row.push("unbeaten".to_owned());
-                }
-                RankingKind::Comparison => row.push(result(node).to_owned()),
-                RankingKind::Survey => {
-                    row.extend([use_case(node), tolerance(node)].map(str::to_owned));
-                }
-            }
-            for figure in &figures {
-                row.push(
-                    figure
-                        .cell(node, medium, self.source)
-                        .unwrap_or_else(|| "–".to_owned()),
-                );
-            }
-            rows.push(row);
-        }
-
-        let labels: &[&str] = match self.kind {
-            RankingKind::Comparison => &["\ncontender", "\nresult"],
-            RankingKind::Survey => &["\ncontender", "\ngood for", "\ntolerates"],
-        };
-        let titles: Vec<String> = figures.iter().map(|figure| figure.title()).collect();
-        let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
-        let mut table = Table::new(labels, &titles, &rows);
-        // Add 1 to each index, because the table has the titles in its first row.
-        let failed = nodes
-            .iter()
-            .positions(|node| ContenderOutcome::of(node) == ContenderOutcome::Failed);
-        table.failed_rows = failed.map(|index| index + 1).collect();
-        self.explain_figures(&mut table, &figures, medium);
-        table
-    }
-
-    /// Adds the notes that explain the columns with these `figures` to `table`.
-    fn explain_figures(&self, table: &mut Table, figures: &[Figure], medium: Medium) {
-        let nodes = &self.results.tests;
-        let limits = nodes.first().map(limited_metrics).unwrap_or_default();
-        for (index, metric) in limits.iter().enumerate() {
-            if figures.contains(&Figure::Limit(index)) {
-                let name = safe(&metric.name);
-                let number = index + 1;
-                table.note(&format!(
-                    "limit {number}: {name}, in the run in which it was worst"
-                ));
-            }
-        }
-        if figures.contains(&Figure::Successes) {
-            table.note("ok ops: the client operations that succeeded in a run");
-        }
-        if figures.contains(&Figure::OperationLatency) {
-            table.note("op latency: the median time from a request to its successful reply");
-        }
-        if figures.contains(&Figure::Reach) && self.has_losses() {
-            table.note(
-                "values that reached all: counted over all runs; other runs may lose more or fewer",
-            );
-        }
-        if nodes.iter().any(|node| node.counts().completed() > 1) {
-            table.note(match medium {
-                Medium::Terminal => {
-                    "operations, messages, bytes and latencies are the median of the runs"
-                }
-                Medium::Page => {
-                    "operations, messages, bytes and latencies are the median of the runs; below a figure is its range"
-                }
-            });
-        }
-        if figures.contains(&Figure::MessagesPerValue) {
-            table.note(
-                "messages per value: all messages between nodes, including those after the last broadcast",
-            );
-        }
-        if figures.contains(&Figure::Metric(RankingMetric::Messages)) && self.spreads_values() {
-            table.note("per op: per client operation, reads included, as the challenges count it");
-        }
-        if figures
-            .iter()
-            .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))
-        {
-            table.note(match self.source {
-                LatencySource::Reads => "latency: the time from a broadcast until every read returns the value; lost values are left out",
-                LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
-                LatencySource::Operations => "latency: the time from a request to its successful reply",
-            });
-        }
-        let mut sources = nodes
-            .iter()
-            .flat_map(reports)
-            .flat_map(|report| &report.propagation);
-        if self.source == LatencySource::Messages && sources.any(|source| source.upper_bounds) {
-            table.note("some latencies may be too high, because too few reads show which message delivers a value");
-        }
-        self.note_missing_latencies(table);
-        if self.marks_topology() && nodes.iter().any(left_topology) {
-            table.note(
-                "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
-            );
-        }
-    }
-
-    fn note_missing_latencies(&self, table: &mut Table) {
-        let nodes = &self.results.tests;
-        for (obstacle, reason) in [
-            (Obstacle::NoMessages, "--no-messages is set"),
-            (
-                Obstacle::NoRoutes,
-                "the messages do not show how values spread",
-            ),
-            (Obstacle::RareReads, "clients read too rarely; raise --rate"),
-            (
-                Obstacle::ShortLoad,
-                "the runs were too short; raise --time-limit",
-            ),
-        ] {
-            let affected = nodes
-                .iter()
-                .filter(|node| self.source.obstacles(node).any(|other| other == obstacle));
-            let names: Vec<String> = affected.map(|node| self.label(node)).collect();
-            if !names.is_empty() {
-                let names = list(&names, MAX_NAMED);
-                table.note(&format!(
-                    "latencies are missing for {names}, because {reason}"
-                ));
-            }
-        }
-
-        // Reads stand in for the messages, provided that they can measure every contender.
-        let has_obstacle = |source: LatencySource, obstacle| {
-            nodes
-                .iter()
-                .any(|node| source.obstacles(node).any(|other| other == obstacle))
-        };
-        if has_obstacle(self.source, Obstacle::NoRoutes) {
-            let flag = if has_obstacle(LatencySource::Reads, Obstacle::RareReads) {
-                "--rate"
-            } else {
-                "--time-limit"
-            };
-            table.note(&format!(
-                "to measure latencies by the clients' reads instead, raise {flag}"
-            ));
-        }
-    }
-
     /// Returns a warning for each contender that, in every run, was set to sample so many peers
     /// that it picked all of them.
     fn saturated_samples(&self) -> Vec<String> {
@@ -664,7 +316,7 @@ impl Ranking<'_> {
     /// Returns `true` if each contender that ignores the topology is marked. Otherwise, the
     /// conditions say how many do. The rows of a survey have no room for the mark, and it would
     /// tell no two settings apart if all had it.
-    fn marks_topology(&self) -> bool {
+    pub(super) fn marks_topology(&self) -> bool {
         let is_uniform = self.is_varied() && self.results.tests.iter().all(left_topology);
         self.kind == RankingKind::Comparison && !is_uniform
     }
@@ -743,30 +395,6 @@ fn full_name(node: &TestResults) -> String {
     excerpt(&node.test.name, MAX_NAME_LENGTH)
 }
 
-/// Breaks `name` into lines of at most `width` characters, preferably between parameters or words.
-/// The lines after the first are indented, so that they do not look like other contenders.
-fn wrap_name(name: &str, width: usize) -> String {
-    const INDENT: &str = "  ";
-
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    // A remark in parentheses is one piece.
-    let (spec, remark) = name.split_at(name.rfind(" (").unwrap_or(name.len()));
-    for piece in spec.split_inclusive([',', ':', '/', ' ']).chain([remark]) {
-        for (index, character) in piece.chars().enumerate() {
-            let needed = if index == 0 { piece.chars().count() } else { 1 };
-            if line.chars().count() + needed > width && !line.trim().is_empty() {
-                lines.push(std::mem::replace(&mut line, INDENT.to_owned()));
-            }
-            if character != ' ' || line != INDENT {
-                line.push(character);
-            }
-        }
-    }
-    lines.push(line);
-    lines.join("\n")
-}
-
 /// Formats the range of `counts`, such as `1 run` or `98 to 103 values`.
 fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
     let (&min, &max) = counts.iter().minmax().into_option().unwrap_or((&0, &0));
@@ -774,62 +402,6 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
         counted(max, singular, plural)
     } else {
         format!("{} to {} {plural}", grouped(min), grouped(max))
-    }
-}
-
-/// Formats a number of operations. The median of an even number of runs need not be whole.
-pub(super) fn format_operations(count: f64) -> String {
-    grouped(count.round() as u64)
-}
-
-/// Formats the share of the values that reached all nodes. A page also has its range over the runs.
-fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
-    // Show no share for a contender that failed. The share leaves out crashed nodes, so it would
-    // look too good.
-    if ContenderOutcome::of(node) == ContenderOutcome::Failed {
-        return None;
-    }
-    let [share, min, max] = reach_with_range(node)?;
-    Some(with_range(percent(share), [min, max].map(percent), medium))
-}
-
-/// On a page, adds a second line to `figure` with its range over the runs. Adds nothing if `min`
-/// and `max` are the same text.
-fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String {
-    if medium == Medium::Page && min != max {
-        format!("{figure}\n{min} to {max}")
-    } else {
-        figure
-    }
-}
-
-/// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
-fn result(node: &TestResults) -> &'static str {
-    match ContenderOutcome::of(node) {
-        ContenderOutcome::Passed | ContenderOutcome::LostValues if meets_limits(node) => "",
-        ContenderOutcome::Passed | ContenderOutcome::LostValues => "missed limit",
-        ContenderOutcome::Unknown => "UNKNOWN",
-        ContenderOutcome::Failed => "FAILED",
-        ContenderOutcome::Skipped => "skipped",
-    }
-}
-
-fn use_case(node: &TestResults) -> &'static str {
-    let use_case = registry_entry(node.test).and_then(|entry| entry.use_case);
-    use_case.unwrap_or_default()
-}
-
-fn tolerance(node: &TestResults) -> &'static str {
-    match Tolerance::from_test(node.test) {
-        _ if ContenderOutcome::of(node) == ContenderOutcome::Failed => "FAILED",
-        _ if !meets_limits(node) => "missed limit",
-        Tolerance::Probabilistic => "may miss nodes",
-        _ if ContenderOutcome::of(node) == ContenderOutcome::LostValues => "lost values",
-        Tolerance::Unknown => "?",
-        Tolerance::LossAndKills => "loss and kills",
-        Tolerance::Kills => "kills",
-        Tolerance::Loss => "loss",
-        Tolerance::FaultFree => "no faults",
     }
 }
 
@@ -867,31 +439,5 @@ fn write_next_command(out: &mut SummaryWriter, run: &RunResult) {
     } else {
         out.fact("", &safe(run.description()));
         out.fact_unwrapped("reproduce", &safe(&run.command));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_name_is_wrapped_between_its_parts() {
-        for (name, wrapped) in [
-            ("flood", "flood"),
-            (
-                "sample:fanout=7,among=neighbors",
-                "sample:fanout=7,\n  among=neighbors",
-            ),
-            (
-                "./my-node 3 (ignores topology)",
-                "./my-node 3\n  (ignores topology)",
-            ),
-            (
-                "abcdefghijklmnopqrstuvwxyz",
-                "abcdefghijklmnopqrst\n  uvwxyz",
-            ),
-        ] {
-            assert_eq!(wrap_name(name, 20), wrapped);
-        }
     }
 }

@@ -9,6 +9,7 @@ mod display;
 pub(super) mod evidence;
 mod latency;
 mod limits;
+mod table;
 
 use std::cmp::Ordering;
 use std::io;
