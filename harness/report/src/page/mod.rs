@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::text::{excerpt, printable};
+use swelkie_protocol::text::excerpt;
 use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::report::Report;
 
@@ -37,6 +37,10 @@ const SAVED_PAGE_DEPTH: usize = 2;
 
 /// Longer text is truncated.
 const MAX_TEXT_CHARS: usize = 4_000;
+
+/// The length at which a command is truncated. A part of a command would be another command, so this
+/// is far above real use. It only bounds the size of the page for a damaged or hostile run.
+const MAX_COMMAND_CHARS: usize = 32 << 10;
 
 /// The bytes that are percent-encoded in a path segment: all but the unreserved characters.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
@@ -248,8 +252,7 @@ pub fn facts(facts: &[Fact]) -> Markup {
                 @for fact in facts {
                     dt { (fact.name) }
                     @if fact.is_command {
-                        // A command is shown in full, because a part of it would be another command.
-                        dd.wide { code.command { (printable(&fact.text)) } }
+                        dd.wide { code.command { (excerpt(&fact.text, MAX_COMMAND_CHARS)) } }
                     } @else {
                         dd { (safe_line(&fact.text)) }
                     }

@@ -135,9 +135,7 @@ function poisonedReport(text) {
   cpSync(runDirectory("lost"), directory, { recursive: true });
   const value = JSON.stringify(text);
   const report = JSON.parse(readFileSync(join(directory, "results.json"), "utf8"));
-  report.headline = report.run.host = text;
-  // These are part of a command, which is never truncated, because a part would be another command.
-  report.spec.builtin = report.run.command = text.slice(0, 10000);
+  report.headline = report.spec.builtin = report.run.command = report.run.host = text;
   report.warnings.push({ kind: "storage", text });
   report.violations.push({ kind: "not-json", node: text, count: 2, first_ns: 7, description: `${text}\n${text}`, stderr_tail: text });
   const lost = report.anomalies.find((anomaly) => anomaly.value).value;
