@@ -11,12 +11,13 @@ use swelkie_nodes::registry;
 use crate::common::project::Project;
 
 /// The sets of options that only choose what is written. Each run also has `--json`.
-const OUTPUT_OPTIONS: [&str; 5] = [
+const OUTPUT_OPTIONS: [&str; 6] = [
     "--no-store",
     "--keep none",
     "--keep failed --store elsewhere --no-report --junit junit.xml --ci gitlab --quiet",
     "--no-report --log-stderr --log-net-send --log-net-recv",
     "--no-report --no-messages",
+    "--no-report --baseline none",
 ];
 
 fn metrics(report: &Value) -> &Map<String, Value> {
