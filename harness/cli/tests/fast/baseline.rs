@@ -322,7 +322,7 @@ fn test_that_only_looks_new_is_refused() {
 
     project.write("ci.toml", SUITE);
     project.save("suite ci.toml --baseline none --only later --store part");
-    for baseline in ["base.json", "part/suite/ci-1"] {
+    for baseline in ["base.json", "part/suite/ci-1", "part/latest"] {
         let error = project.run(254, &format!("suite ci.toml --baseline {baseline}"));
         assert_says(&error, "made from a part of the suite");
     }
@@ -409,7 +409,8 @@ fn every_kind_of_result_serves_both_commands() {
         "one/latest",
         "sweep.json",
     ] {
-        for command in [test.as_str(), "suite ci.toml"] {
+        // The output of `swelkie test` has no figures for the suite's other test.
+        for command in [test.as_str(), "suite ci.toml --only cost"] {
             let line =
                 format!("{command} --baseline {baseline} --assert 'net.servers.bytes == baseline'");
             assert_says(&project.run(0, &line), "The figures are the same");

@@ -162,7 +162,12 @@ impl Baseline {
             let distances: Vec<usize> = tests.iter().map(|test| earlier.distance(test)).collect();
             let nearest = distances.iter().min();
             for (test, distance) in tests.iter_mut().zip(&distances) {
-                pair(test, (Some(distance) == nearest).then_some(earlier))?;
+                // One run covers only a part of a suite, so it cannot show that a test is new.
+                let is_meant = Some(distance) == nearest;
+                if !is_meant && relative_limits(&test.spec).next().is_some() {
+                    return Err(Mismatch::LeftOut.of(test));
+                }
+                pair(test, is_meant.then_some(earlier))?;
             }
             return Ok(());
         }
