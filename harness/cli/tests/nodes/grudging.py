@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """A correct `lin-kv` node that passes requests on to the service of that name.
 
-Usage: grudging.py STRIDE DELAY. It serves one request in STRIDE, and refuses the others. It waits
-for DELAY seconds before it serves a request.
+Usage: grudging.py STRIDE DELAY. It serves one request in STRIDE, and refuses the others. A negative
+STRIDE refuses one request in that many instead. It waits for DELAY seconds before it serves a
+request.
 """
 import json
 import sys
@@ -22,7 +23,7 @@ for line in sys.stdin:
         dest, body["in_reply_to"] = pending.pop(body["in_reply_to"])
     else:
         requests += 1
-        if requests % stride == 0:
+        if (requests % stride == 0) == (stride > 0):
             time.sleep(delay)
             pending[requests] = dest, body["msg_id"]
             dest, body["msg_id"] = "lin-kv", requests

@@ -352,6 +352,20 @@ fn store_that_refuses_requests_or_serves_few_does_not_win() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn saving_that_comes_from_a_few_refusals_names_no_winner() {
+    let project = Project::new();
+    project.write_script("node", "exec python3 \"${0%/*}/grudging.py\" \"$@\"");
+    project.write("grudging.py", include_str!("../nodes/grudging.py"));
+    let comparison = project.run(
+        "compare --sim -w lin-kv --contender 'good=./node 1 0' --contender 'picky=./node -25 0' \
+         --node-count 2 --latency 5 --time-limit 5 --rate 60 --seed 1 --no-store",
+    );
+    assert_eq!(comparison.status, 0, "{comparison}");
+    assert!(!comparison.stdout.contains("fewest"), "{comparison}");
+}
+
+#[test]
 fn cheapest_contender_within_the_limits_wins() {
     let project = Project::new();
     let run = |limit: &str| {

@@ -14,8 +14,8 @@
 use swelkie_lab::interval::{Confidence, Moments, Proportion};
 
 use super::{
-    ContenderOutcome, LatencySource, RankingMetric, finished_report, measure, reach_in_total,
-    reports, served_operations,
+    ContenderOutcome, LatencySource, RankingMetric, availability, finished_report, measure,
+    reach_in_total, reports, served_operations,
 };
 use crate::suite::{FaultActivity, RunResult, RunSummary, TestResults};
 
@@ -206,9 +206,20 @@ pub(super) fn is_lower(
     source: LatencySource,
 ) -> bool {
     let pairs = paired_runs(first, second).filter_map(|[run, other]| {
+        let own_report = finished_report(run)?;
+        let other_report = finished_report(other)?;
+
+        // A refused request costs nothing, so count only a saving that exceeds the refusals.
+        let [own_share, other_share] = [own_report, other_report].map(availability);
+        let is_cost = matches!(metric, RankingMetric::Messages | RankingMetric::Bytes);
+        let handicap = if is_cost && own_share > 0.0 && own_share < other_share {
+            other_share / own_share
+        } else {
+            1.0
+        };
         Some(Pair {
-            first: metric.value(finished_report(run)?, source).ok()??,
-            second: metric.value(finished_report(other)?, source).ok()??,
+            first: metric.value(own_report, source).ok()?? * handicap,
+            second: metric.value(other_report, source).ok()??,
             clear_factor: clear_factor(run.summary()?),
         })
     });

@@ -472,9 +472,14 @@ fn successful_operations(node: &TestResults) -> Option<Spread> {
 fn served_operations(report: &Report) -> u64 {
     // `ops.ok` leaves out such errors, and `availability` leaves out the final reads.
     let metrics = &report.metrics;
-    let share = metrics.get("availability").map_or(0.0, Metric::as_f64);
-    let served = (share * metrics.count_of("ops.count") as f64).round() as u64;
+    let served = (availability(report) * metrics.count_of("ops.count") as f64).round() as u64;
     served.max(metrics.count_of("ops.ok"))
+}
+
+/// Returns the share of the operations that were served, or 0 if none completed.
+fn availability(report: &Report) -> f64 {
+    let share = report.metrics.get("availability");
+    share.map_or(0.0, Metric::as_f64)
 }
 
 /// Returns the spread of the median time from a request to its reply, in milliseconds.
