@@ -144,7 +144,9 @@ fn report_omits_nothing() {
 #[test]
 fn shards_merge_as_they_did() {
     for project in projects() {
-        for kind in ["suite", "hunt", "lab"] {
+        // Release 0.1.0 had no baselines, which the shards of `cost` use.
+        let kinds = ["suite", "hunt", "lab", "cost"].into_iter();
+        for kind in kinds.filter(|kind| project.path("shards").join(kind).exists()) {
             let merged = project.run(&format!("merge shards/{kind} --store merged --json"));
             let mut expected = read_json(&project, &format!("merged-{kind}.json"));
             // This names the release that has merged the shards.
@@ -155,6 +157,22 @@ fn shards_merge_as_they_did() {
             project.read("merged/lab/cells/cells.jsonl").lines().count(),
             project.read("store/lab/cells/cells.jsonl").lines().count()
         );
+    }
+}
+
+#[test]
+fn baselines_still_judge_a_node() {
+    let mut projects = projects();
+    projects.retain(|project| project.path("baseline.json").exists());
+    assert!(!projects.is_empty());
+
+    for project in projects {
+        let command = "suite cost.toml --no-store --baseline baseline.json";
+        let unchanged = project.run(command);
+        assert_eq!(unchanged.status, 0, "{unchanged}");
+
+        let costly = project.run(&format!("{command} --builtin flood-retry:retry=20ms"));
+        assert_eq!(costly.status, 1, "{costly}");
     }
 }
 
