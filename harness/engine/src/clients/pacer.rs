@@ -26,8 +26,10 @@ pub(crate) struct Pacer {
     next_invocation: Time,
     /// The last time at which no client was ready to invoke an operation.
     last_busy: Time,
-    /// The slot whose turn is next, or `None` if the slots are chosen at random.
+    /// The slot whose turn is next, or `None` if the slots are chosen at random. As in Jepsen, the
+    /// nemesis has a turn too, which follows that of the last slot.
     next_turn: Option<usize>,
+    slot_count: usize,
 }
 
 impl Pacer {
@@ -39,6 +41,7 @@ impl Pacer {
             next_invocation: Time::MAX,
             last_busy: Time::ZERO,
             next_turn: config.options.maelstrom_timing.then_some(0),
+            slot_count: config.concurrency,
         }
     }
 
@@ -85,11 +88,11 @@ impl Pacer {
             return slots[self.choose_client(slots.len())];
         };
 
-        // Take the first slot from `turn` on, and start over after the last slot.
+        // Jepsen advances the turn by one, whichever client takes it. A turn that nobody can take
+        // falls to the next free slot, so the first slot also gets the turn of the nemesis.
+        self.next_turn = Some((turn + 1) % (self.slot_count + 1));
         let next = slots.iter().min_by_key(|&&slot| (slot < turn, slot));
-        let slot = *next.expect("a slot should be free");
-        self.next_turn = Some(slot + 1);
-        slot
+        *next.expect("a slot should be free")
     }
 
     /// Schedules the operation after the one that was due. `is_in_flight` is `false` if that one

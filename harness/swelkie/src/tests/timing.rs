@@ -47,11 +47,11 @@ fn first_operations(maelstrom_timing: bool) -> Vec<Operation> {
 }
 
 #[test]
-fn clients_take_turns() {
+fn clients_take_turns_and_the_first_also_gets_that_of_the_nemesis() {
     for maelstrom_timing in [false, true] {
         let operations = first_operations(maelstrom_timing);
         let nodes: Vec<usize> = operations.iter().map(|each| each.node).collect();
-        let in_turn = nodes == [0, 1, 2, 3, 4, 0, 1, 2, 3, 4];
+        let in_turn = nodes == [0, 1, 2, 3, 4, 0, 0, 1, 2, 3];
         assert_eq!(in_turn, maelstrom_timing, "{nodes:?}");
     }
 }
