@@ -8,7 +8,7 @@ use std::str::FromStr;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, parse_fraction};
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::metrics::Metric;
@@ -177,7 +177,7 @@ fn percent(fraction: f64) -> f64 {
 
 /// Registers the metrics that [`check`] sets.
 pub fn register_metrics(catalog: &mut MetricCatalog) {
-    catalog.add(MetricKind::Number, "availability");
+    catalog.add("availability");
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 use swelkie_protocol::text::list;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, Value};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
@@ -270,12 +270,8 @@ pub fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
         "indeterminate-count",
         "backward-reads",
     ];
-    catalog.add_all(MetricKind::Count, prefix, &counts);
-    catalog.add_all(
-        MetricKind::Number,
-        prefix,
-        &["acceptable.min", "acceptable.max"],
-    );
+    catalog.add_all(prefix, &counts);
+    catalog.add_all(prefix, &["acceptable.min", "acceptable.max"]);
 }
 
 /// Returns the successful reads with their indices, in completion order.

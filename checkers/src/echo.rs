@@ -6,7 +6,7 @@
 use swelkie_protocol::text::short;
 
 use crate::canonical::canonical;
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -102,7 +102,7 @@ fn unreadable_replies(operations: &Findings<usize>) -> Anomaly {
 
 /// Registers the metrics that [`check`] sets.
 pub fn register_metrics(catalog: &mut MetricCatalog) {
-    catalog.add_all(MetricKind::Count, "echo", &["count", "anomalies.mismatch"]);
+    catalog.add_all("echo", &["count", "anomalies.mismatch"]);
 }
 
 #[cfg(test)]

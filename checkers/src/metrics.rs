@@ -1,9 +1,14 @@
 //! Named measurements of a run.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use swelkie_protocol::text::{grouped, three_digits};
+use swelkie_protocol::units::short_duration;
 
+use crate::catalog::{MetricKind, describe};
 use crate::history::Nanos;
 
 /// The quantiles that summarize a sample, in ascending order, with their suffixes.
@@ -38,6 +43,18 @@ impl Metric {
     }
 }
 
+/// Formats a duration with its unit, a count with thousands separators, and any other number with
+/// about three digits.
+impl fmt::Display for Metric {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(&match *self {
+            Metric::Count(count) => grouped(count),
+            Metric::Number(number) => three_digits(number),
+            Metric::Duration(nanos) => short_duration(Duration::from_nanos(nanos)),
+        })
+    }
+}
+
 impl Serialize for Metric {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
@@ -48,7 +65,7 @@ impl Serialize for Metric {
 }
 
 /// A serialized duration is a plain number, so it is never read back as [`Metric::Duration`].
-// `MetricCatalog::restore_kinds` recovers the variant from the metric's name.
+// `Metrics` recovers the variant from the metric's name.
 impl<'de> Deserialize<'de> for Metric {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Metric, D::Error> {
         #[derive(Deserialize)]
@@ -68,9 +85,24 @@ impl<'de> Deserialize<'de> for Metric {
 /// Metrics by dotted name, such as `broadcast.stable-latency.p99` or `net.servers.msgs-per-op`.
 ///
 /// The names are stable, because users write assertions against them.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(transparent)]
 pub struct Metrics(pub BTreeMap<String, Metric>);
+
+/// Restores the unit of each metric, which JSON does not preserve.
+impl<'de> Deserialize<'de> for Metrics {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Metrics, D::Error> {
+        let mut metrics = BTreeMap::<String, Metric>::deserialize(deserializer)?;
+        for (name, metric) in &mut metrics {
+            *metric = match describe(name).kind {
+                MetricKind::Duration => Metric::Duration((metric.as_f64() * 1e6).round() as u64),
+                MetricKind::Number | MetricKind::Share => Metric::Number(metric.as_f64()),
+                MetricKind::Count => *metric,
+            };
+        }
+        Ok(Metrics(metrics))
+    }
+}
 
 impl Metrics {
     /// The suffixes that [`Metrics::quantiles`] appends to a name.
@@ -117,10 +149,18 @@ impl Metrics {
         self.set(format!("{name}.mean"), Metric::Duration(mean));
     }
 
-    /// Returns the metric called `name`.
+    /// Returns the metric called `name`. A count of something that never happened, such as
+    /// `ops.fail.timeout`, is 0.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<Metric> {
-        self.0.get(name).copied()
+        if let Some(&metric) = self.0.get(name) {
+            return Some(metric);
+        }
+
+        // Require the total, because a run that lacks it has not counted the parts either.
+        let (total, _) = name.rsplit_once('.')?;
+        let is_zero = self.0.contains_key(total) && describe(name).is_zero_if_absent;
+        is_zero.then_some(Metric::Count(0))
     }
 
     /// Returns the count called `name`, or 0 if it is not set.

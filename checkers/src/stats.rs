@@ -19,12 +19,30 @@ use std::collections::BTreeMap;
 
 use swelkie_protocol::text::grouped;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::kinds::CauseKind;
 use crate::metrics::{Metric, Metrics};
 
 const COUNTS: [&str; 5] = ["count", "ok", "fail", "info", "pending"];
+
+/// The names of the errors that can end an operation. The catalog lists them, because a limit on a
+/// mistyped name would always find a count of 0.
+const CAUSES: [&str; 13] = [
+    "timeout",
+    "node-down",
+    "malformed-reply",
+    "node-not-found",
+    "not-supported",
+    "temporarily-unavailable",
+    "malformed-request",
+    "abort",
+    "key-does-not-exist",
+    "key-already-exists",
+    "precondition-failed",
+    "txn-conflict",
+    "error-*",
+];
 
 /// The name of the metric for the `ok` operations whose follow-up request timed out.
 pub const FOLLOW_UP_TIMEOUTS: &str = "ops.follow-up.timeout";
@@ -160,12 +178,13 @@ pub fn functions(metrics: &Metrics) -> Vec<&str> {
 pub fn register_metrics(catalog: &mut MetricCatalog, kinds: &[&str]) {
     let prefixes = kinds.iter().map(|f| format!("ops.{f}"));
     for name in std::iter::once("ops".to_owned()).chain(prefixes) {
-        catalog.add_all(MetricKind::Count, &name, &COUNTS);
-        catalog.add_all(MetricKind::Count, &name, &["fail.*", "info.*"]);
+        catalog.add_all(&name, &COUNTS);
+        catalog.add_all(&format!("{name}.fail"), &CAUSES);
+        catalog.add_all(&format!("{name}.info"), &CAUSES);
         catalog.add_quantiles(&format!("{name}.latency"));
     }
-    catalog.add(MetricKind::Count, "ops.follow-up.*");
-    catalog.add(MetricKind::Number, "ops.rate");
+    catalog.add_all("ops.follow-up", &CAUSES);
+    catalog.add("ops.rate");
 }
 
 #[cfg(test)]

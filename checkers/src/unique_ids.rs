@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use swelkie_protocol::text::short;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, MAX_EXAMPLES, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
@@ -163,12 +163,8 @@ pub fn register_metrics(catalog: &mut MetricCatalog) {
         "duplicated-count",
         "max-count",
     ];
-    catalog.add_all(MetricKind::Count, "unique-ids", &counts);
-    catalog.add_all(
-        MetricKind::Number,
-        "unique-ids",
-        &["range.min", "range.max"],
-    );
+    catalog.add_all("unique-ids", &counts);
+    catalog.add_all("unique-ids", &["range.min", "range.max"]);
 }
 
 #[cfg(test)]

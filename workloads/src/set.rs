@@ -18,12 +18,12 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rand::RngExt;
-use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::{self, Audiences, Backlogs, Duplicates, Rules};
 use swelkie_checkers::{
-    CaveatKind, History, Metrics, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable,
-    Verdict, stats,
+    CaveatKind, History, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable, Verdict,
+    stats,
 };
 use swelkie_protocol::Body;
 
@@ -336,7 +336,7 @@ impl Workload for SetWorkload {
             set::register_audience_metrics(catalog, &self.rules, &labels.classes());
             for class in labels.classes() {
                 let name = format!("{}.propagation.time-to-all.{class}", self.protocol.name);
-                catalog.add_all(MetricKind::Duration, &name, &Metrics::QUANTILES);
+                catalog.add_quantiles(&name);
             }
         }
     }

@@ -8,201 +8,44 @@
 //! upper limit on stable latency (the time until reads stop missing a value) is also undecided if
 //! the measurement meets it, but the reads were too rare to measure the latency precisely.
 
+mod limit;
 mod relative;
 
 use std::fmt;
-use std::str::FromStr;
-use std::time::Duration;
 
-use swelkie_protocol::text::{alternatives, grouped, short, three_digits};
-use swelkie_protocol::units::{UnitError, parse_duration, parse_percent, percent, short_duration};
+use swelkie_protocol::text::{alternatives, short};
+use swelkie_protocol::units::{UnitError, parse_duration, parse_percent};
 
-use crate::catalog::{MEDIAN, MetricCatalog, MetricKind};
+use crate::catalog::{Description, Direction, MEDIAN, MetricCatalog, MetricKind, describe};
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
-use crate::set_full::Resolution;
 use crate::transactions;
 use crate::verdict::{Anomaly, Validity};
+use limit::Comparison;
+use relative::Margin;
 
-pub use relative::{RelativeAssertion, format_change};
-
-/// A comparison operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Comparison {
-    /// `<`
-    Less,
-    /// `<=`
-    AtMost,
-    /// `>`
-    Greater,
-    /// `>=`
-    AtLeast,
-    /// `==`
-    Equal,
-    /// `!=`
-    NotEqual,
-}
-
-impl Comparison {
-    /// The comparison operators. Two-character operators come first, so that `<=` is not parsed as
-    /// `<`.
-    const OPERATORS: [(&str, Comparison); 6] = [
-        ("<=", Comparison::AtMost),
-        (">=", Comparison::AtLeast),
-        ("==", Comparison::Equal),
-        ("!=", Comparison::NotEqual),
-        ("<", Comparison::Less),
-        (">", Comparison::Greater),
-    ];
-
-    fn symbol(self) -> &'static str {
-        let (symbol, _) = Comparison::OPERATORS
-            .into_iter()
-            .find(|&(_, comparison)| comparison == self)
-            .expect("every comparison has an operator");
-        symbol
-    }
-
-    fn holds(self, left: f64, right: f64) -> bool {
-        match self {
-            Comparison::Less => left < right,
-            Comparison::AtMost => left <= right,
-            Comparison::Greater => left > right,
-            Comparison::AtLeast => left >= right,
-            Comparison::Equal => left == right,
-            Comparison::NotEqual => left != right,
-        }
-    }
-}
-
-/// The right-hand side of an assertion.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Operand {
-    /// A number without a unit.
-    Plain(f64),
-    /// A percentage, stored as a fraction: 99% is 0.99.
-    Percent(f64),
-    /// A duration in nanoseconds.
-    Time(f64),
-}
-
-/// The operator and the value of an assertion, such as `< 600ms`.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Limit {
-    comparison: Comparison,
-    operand: Operand,
-}
-
-impl Limit {
-    /// Creates the limit `>= operand`.
-    #[must_use]
-    pub fn at_least(operand: Operand) -> Limit {
-        Limit {
-            comparison: Comparison::AtLeast,
-            operand,
-        }
-    }
-
-    /// Returns the operator, such as `<=`.
-    #[must_use]
-    pub fn operator(self) -> &'static str {
-        self.comparison.symbol()
-    }
-
-    /// Returns the value that a metric is compared with.
-    #[must_use]
-    pub fn operand(self) -> Operand {
-        self.operand
-    }
-
-    /// Returns `true` if the operator is `>` or `>=`.
-    #[must_use]
-    pub fn is_lower_bound(self) -> bool {
-        matches!(self.comparison, Comparison::Greater | Comparison::AtLeast)
-    }
-
-    /// Returns `true` if `metric`, whose unit must fit the operand, meets the limit.
-    #[must_use]
-    pub fn holds_for(self, metric: Metric) -> bool {
-        let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
-        self.comparison.holds(in_base_unit(metric), bound)
-    }
-
-    /// Formats `metric` in the unit of this limit, with about three digits. A value that is close to
-    /// the limit gets as many decimals as it takes to show on which side it lies.
-    ///
-    /// Durations are in milliseconds, because `980 ms` is hard to compare with `1.075 s`.
-    #[must_use]
-    pub fn format_measured(self, metric: Metric) -> String {
-        let (value, bound, unit) = match self.operand {
-            Operand::Plain(bound) => (metric.as_f64(), bound, ""),
-            Operand::Percent(bound) => (metric.as_f64() * 100.0, bound * 100.0, "%"),
-            Operand::Time(nanos) => (metric.as_f64(), nanos / 1e6, " ms"),
-        };
-
-        // `rounding` is the largest error that the usual format can introduce by rounding. If the
-        // value is closer to the limit than that, show more decimals. The usual format of a
-        // percentage shows two digits of its distance from 0% or 100%.
-        let rounding = match self.operand {
-            Operand::Percent(_) => (value.min(100.0 - value) / 20.0).clamp(0.0005, 0.5),
-            _ => (value / 200.0).clamp(0.005, 0.5),
-        };
-        let distance = (value - bound).abs();
-        if distance > 0.0 && distance <= rounding {
-            let is_enough = |&decimals: &u32| distance * 10_u64.pow(decimals) as f64 > 0.6;
-            let decimals = (1..=9).find(is_enough).unwrap_or(9) as usize;
-            return format!("{value:.decimals$}{unit}");
-        }
-
-        match (metric, self.operand) {
-            (_, Operand::Percent(_)) => percent(metric.as_f64()),
-            (Metric::Count(count), _) => grouped(count),
-            // Use a smaller unit below 1 ms, where two decimals of a millisecond would be too
-            // coarse.
-            (Metric::Duration(nanos @ 1..1_000_000), _) => {
-                short_duration(Duration::from_nanos(nanos))
-            }
-            _ => format!("{}{unit}", three_digits(value)),
-        }
-    }
-
-    /// Returns the resolution of the metric `name`, which depends on how often the nodes were read,
-    /// if the metric meets this limit but was measured too coarsely for that to mean anything.
-    ///
-    /// This applies only to an upper limit that is met. Rare reads can only make a stable latency
-    /// look lower than it is, so a measurement that exceeds the limit is reliable.
-    #[must_use]
-    pub fn insufficient_resolution(self, name: &str, metrics: &Metrics) -> Option<Resolution> {
-        let Operand::Time(bound) = self.operand else {
-            return None;
-        };
-        if self.is_lower_bound() || !self.holds_for(metrics.get(name)?) {
-            return None;
-        }
-        Resolution::of(name, metrics).filter(|resolution| !resolution.resolves(bound as u64))
-    }
-}
-
-/// Returns `metric` in the unit of an [`Operand`], which is nanoseconds for a duration.
-fn in_base_unit(metric: Metric) -> f64 {
-    match metric {
-        Metric::Count(count) => count as f64,
-        Metric::Number(number) => number,
-        Metric::Duration(nanos) => nanos as f64,
-    }
-}
+pub use limit::{Limit, Operand};
+pub use relative::format_change;
 
 /// A condition on one metric, parsed from `<metric> <operator> <value>`.
 ///
-/// In the name of the metric, the suffix `.median` is another spelling of `.p50`.
+/// Create one from its text with `into()`. A malformed text is reported when the run is planned. In
+/// the name of the metric, the suffix `.median` is another spelling of `.p50`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assertion {
     name: String,
-    limit: Limit,
+    condition: Condition,
     /// The text as the user wrote it.
     text: String,
-    /// The earlier figure that the limit is based on, if it comes from a [`RelativeAssertion`].
-    baseline: Option<Metric>,
+}
+
+/// What an [`Assertion`] requires of its metric.
+#[derive(Clone, Debug, PartialEq)]
+enum Condition {
+    Fixed(Limit),
+    /// A limit that refers to a baseline, with the baseline's figure once that is known.
+    Relative(Margin, Option<Metric>),
+    Malformed(Reason),
 }
 
 /// An assertion that is malformed, or that does not fit its metric.
@@ -263,32 +106,46 @@ enum OperandError {
     NotANumber(String),
 }
 
-impl FromStr for Assertion {
-    type Err = AssertionError;
-
-    fn from_str(text: &str) -> Result<Self, AssertionError> {
-        parse_assertion(text).map_err(|reason| AssertionError {
-            assertion: text.to_owned(),
-            reason,
+impl From<&str> for Assertion {
+    fn from(text: &str) -> Assertion {
+        parse_assertion(text).unwrap_or_else(|reason| Assertion {
+            name: String::new(),
+            condition: Condition::Malformed(reason),
+            text: text.to_owned(),
         })
+    }
+}
+
+impl From<String> for Assertion {
+    fn from(text: String) -> Assertion {
+        text.as_str().into()
     }
 }
 
 fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
     let (name, comparison, value) = split_condition(text)?;
-    if relative::mentions_baseline(value) {
-        return relative::parse_resolved(&name, comparison, value);
-    }
+    let mut text = text.trim().to_owned();
 
-    let operand = parse_operand(value).map_err(Reason::Operand)?;
+    let condition = if relative::mentions_baseline(value) {
+        let (margin, baseline) = relative::parse(comparison, value).ok_or(Reason::Margin)?;
+        // Messages quote the limit without the figures that a stored run adds.
+        if baseline.is_some() {
+            text = format!("{name} {margin}");
+        }
+        Condition::Relative(margin, baseline)
+    } else {
+        let operand = match parse_operand(value).map_err(Reason::Operand)? {
+            Operand::Plain(share) if describe(&name).kind == MetricKind::Share => {
+                Operand::Percent(share)
+            }
+            operand => operand,
+        };
+        Condition::Fixed(Limit::new(comparison, operand))
+    };
     Ok(Assertion {
         name,
-        limit: Limit {
-            comparison,
-            operand,
-        },
-        text: text.trim().to_owned(),
-        baseline: None,
+        condition,
+        text,
     })
 }
 
@@ -345,6 +202,7 @@ fn parse_operand(value: &str) -> Result<Operand, OperandError> {
     Ok(Operand::Time(time.as_nanos() as f64))
 }
 
+#[doc(hidden)]
 impl Assertion {
     /// Returns the name of the metric.
     #[must_use]
@@ -352,32 +210,92 @@ impl Assertion {
         &self.name
     }
 
-    /// Returns the condition that the metric must meet.
+    /// Returns what the catalog says about the metric.
     #[must_use]
-    pub fn limit(&self) -> Limit {
-        self.limit
+    pub fn metric(&self) -> &'static Description {
+        describe(&self.name)
     }
 
-    /// Returns `true` if the limit was resolved from a [`RelativeAssertion`].
+    /// Returns the condition that the metric must meet, or `None` if the assertion is malformed or
+    /// still needs its baseline.
     #[must_use]
-    pub fn has_baseline(&self) -> bool {
-        self.baseline.is_some()
+    pub fn limit(&self) -> Option<Limit> {
+        match &self.condition {
+            Condition::Fixed(limit) => Some(*limit),
+            Condition::Relative(margin, baseline) => Some(margin.limit((*baseline)?)),
+            Condition::Malformed(_) => None,
+        }
     }
 
-    /// Checks that the metric exists and that the value's unit fits it. Call this before the run.
+    /// Returns the limit as it is written. For a relative limit, its operand is the margin.
+    fn written_limit(&self) -> Result<Limit, Reason> {
+        match &self.condition {
+            Condition::Fixed(limit) => Ok(*limit),
+            Condition::Relative(margin, _) => Ok(margin.limit),
+            Condition::Malformed(reason) => Err(reason.clone()),
+        }
+    }
+
+    /// Returns the direction in which the metric is free to move, unless the operator is `==` or `!=`.
+    #[must_use]
+    pub fn direction(&self) -> Option<Direction> {
+        self.written_limit().ok()?.direction()
+    }
+
+    /// Returns `true` if the limit refers to a baseline.
+    #[must_use]
+    pub fn is_relative(&self) -> bool {
+        matches!(self.condition, Condition::Relative(..))
+    }
+
+    /// Returns `true` if the limit refers to a baseline, and has not been given its figure yet.
+    #[must_use]
+    pub fn needs_baseline(&self) -> bool {
+        matches!(self.condition, Condition::Relative(_, None))
+    }
+
+    /// Gives a relative limit the `figure` that its baseline has measured.
+    pub fn set_baseline(&mut self, figure: Metric) {
+        if let Condition::Relative(_, baseline) = &mut self.condition {
+            *baseline = Some(figure);
+        }
+    }
+
+    /// Returns the text as the user wrote it, without the figure of a baseline.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Checks that a run can evaluate the assertion. Call this before the run.
     ///
     /// # Errors
-    /// Returns an error if the metric is unknown or the unit does not fit. The message suggests a
-    /// similar name or the unit to use.
+    /// Returns an error if [`Assertion::verify_metric`] does, or if the limit needs a baseline.
     pub fn verify(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
-        let result = match catalog.find(&self.name) {
-            Some(kind) => self.check_unit(kind),
-            None => Err(self.explain_unknown(catalog)),
+        if self.needs_baseline() {
+            return Err(self.error(Reason::NoBaseline));
+        }
+        self.verify_metric(catalog)
+    }
+
+    /// Checks that the assertion is well-formed, that its metric exists, and that its unit fits.
+    ///
+    /// # Errors
+    /// Returns an error that suggests a similar name or the unit to use.
+    pub fn verify_metric(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
+        let limit = self.written_limit().map_err(|reason| self.error(reason))?;
+        let Some(kind) = catalog.find(&self.name) else {
+            return Err(self.error(self.explain_unknown(catalog)));
         };
-        result.map_err(|reason| AssertionError {
+        self.check_unit(kind, limit.operand)
+            .map_err(|reason| self.error(reason))
+    }
+
+    fn error(&self, reason: Reason) -> AssertionError {
+        AssertionError {
             assertion: self.text.clone(),
             reason,
-        })
+        }
     }
 
     /// Returns the most helpful reason why `catalog` does not have the metric.
@@ -405,15 +323,17 @@ impl Assertion {
     }
 
     /// Checks that the operand can be compared with a metric of this kind.
-    fn check_unit(&self, kind: MetricKind) -> Result<(), Reason> {
+    fn check_unit(&self, kind: MetricKind, operand: Operand) -> Result<(), Reason> {
         let name = short(&self.name);
-        match (kind, self.limit.operand) {
+        match (kind, operand) {
+            // A margin can be a percentage of any figure.
+            (_, Operand::Percent(_)) if self.is_relative() => Ok(()),
             (MetricKind::Duration, Operand::Plain(number)) => {
                 let number = number.to_string();
                 Err(Reason::MissingUnit { name, number })
             }
             (MetricKind::Duration, Operand::Percent(_)) => Err(Reason::ExpectedDuration(name)),
-            (MetricKind::Count | MetricKind::Number, Operand::Time(_)) => {
+            (MetricKind::Count | MetricKind::Number | MetricKind::Share, Operand::Time(_)) => {
                 Err(Reason::UnexpectedDuration(name))
             }
             (MetricKind::Count, Operand::Percent(_)) => Err(Reason::UnexpectedPercent(name)),
@@ -425,24 +345,21 @@ impl Assertion {
     ///
     /// # Errors
     /// Returns an `assertion` anomaly with the validity that it implies: [`Validity::Invalid`] if
-    /// the condition is false, and [`Validity::Unknown`] if the run has no value for the metric, the
-    /// value is too coarse, or the unit does not fit.
+    /// the condition is false, and [`Validity::Unknown`] if the run has no value for the metric, or
+    /// the value is too coarse.
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
     pub fn evaluate(&self, metrics: &Metrics) -> Result<(), (Validity, Anomaly)> {
-        let Some(metric) = metrics.get(&self.name) else {
+        let Some((limit, metric)) = self.limit().zip(metrics.get(&self.name)) else {
             return Err(self.undecided(self.describe_unmeasured()));
         };
-        if let Err(mismatch) = self.check_unit(metric.into()) {
-            return Err(self.undecided(mismatch));
-        }
-        if let Some(resolution) = self.limit.insufficient_resolution(&self.name, metrics) {
+        if let Some(resolution) = limit.insufficient_resolution(&self.name, metrics) {
             return Err(self.undecided(format!("only reads show this latency, and {resolution}")));
         }
-        if self.limit.holds_for(metric) {
+        if limit.holds_for(metric) {
             return Ok(());
         }
 
-        let measured = self.describe_measured(metric);
+        let measured = self.describe_measured(limit, metric);
         let text = format!("`{}` does not hold: {measured}", short(&self.text));
         let anomaly = Anomaly {
             metric: Some(self.name.clone()),
@@ -452,12 +369,12 @@ impl Assertion {
     }
 
     /// Returns a phrase that ends with the measured value, so that its unit can be appended.
-    fn describe_measured(&self, metric: Metric) -> String {
-        let new = self.limit.format_measured(metric);
-        let Some(baseline) = self.baseline else {
+    fn describe_measured(&self, limit: Limit, metric: Metric) -> String {
+        let new = limit.format_measured(metric);
+        let Condition::Relative(_, Some(baseline)) = self.condition else {
             return format!("measured {new}");
         };
-        let old = self.limit.format_measured(baseline);
+        let old = limit.format_measured(baseline);
         match format_change(baseline.as_f64(), metric.as_f64()) {
             Some(change) => format!("changed by {change}, from {old} to {new}"),
             None => format!("changed from {old} to {new}"),
@@ -481,9 +398,15 @@ impl Assertion {
     }
 }
 
+/// Formats the text from which the assertion can be parsed again, including the figure of a baseline.
 impl fmt::Display for Assertion {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(&self.text)
+        match &self.condition {
+            Condition::Relative(margin, Some(figure)) => {
+                write!(f, "{} {}", self.name, margin.format_resolved(*figure))
+            }
+            _ => f.write_str(&self.text),
+        }
     }
 }
 
@@ -506,15 +429,15 @@ mod tests {
 
     fn catalog() -> MetricCatalog {
         let mut catalog = MetricCatalog::default();
-        for (name, &metric) in &metrics().0 {
-            catalog.add(metric.into(), name.as_str());
+        for name in metrics().0.into_keys() {
+            catalog.add(name);
         }
         catalog.add_quantiles("ops.read.latency");
         catalog
     }
 
     fn holds(text: &str) -> bool {
-        let assertion: Assertion = text.parse().unwrap();
+        let assertion = Assertion::from(text);
         assertion.verify(&catalog()).unwrap();
         assertion.evaluate(&metrics()).is_ok()
     }
@@ -575,7 +498,7 @@ mod tests {
         ] {
             let mut metrics = Metrics::default();
             metrics.set("a", metric);
-            let assertion: Assertion = format!("a == {value}").parse().unwrap();
+            let assertion = Assertion::from(format!("a == {value}"));
             assert!(assertion.evaluate(&metrics).is_ok(), "{value}");
         }
     }
@@ -592,7 +515,10 @@ mod tests {
             ("a < 3 parsecs", "3 parsecs"),
             ("a < 1e999", "is not a number"),
         ] {
-            let error = text.parse::<Assertion>().unwrap_err().to_string();
+            let error = Assertion::from(text)
+                .verify(&catalog())
+                .unwrap_err()
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
     }
@@ -600,7 +526,7 @@ mod tests {
     #[test]
     fn verify_rejects_unknown_metrics_and_wrong_units() {
         let reason = |text: &str| {
-            let assertion: Assertion = text.parse().unwrap();
+            let assertion = Assertion::from(text);
             assertion.verify(&catalog()).unwrap_err().reason
         };
         let latency = "broadcast.stable-latency.p99";
@@ -631,7 +557,7 @@ mod tests {
     fn median_is_p50() {
         let mut metrics = Metrics::default();
         metrics.quantiles("ops.read.latency", vec![1, 20, 300]);
-        let assertion: Assertion = "ops.read.latency.median == 20ns".parse().unwrap();
+        let assertion = Assertion::from("ops.read.latency.median == 20ns");
         assertion.verify(&catalog()).unwrap();
         assert!(assertion.evaluate(&metrics).is_ok());
     }
@@ -639,7 +565,7 @@ mod tests {
     #[test]
     fn no_other_statistic_is_suggested() {
         let error = |name: &str| {
-            let assertion: Assertion = format!("{name} < 1s").parse().unwrap();
+            let assertion = Assertion::from(format!("{name} < 1s"));
             assertion.verify(&catalog()).unwrap_err().reason.to_string()
         };
         for suffix in ["", ".p90", ".avg", ".medain", ".mix"] {
@@ -661,7 +587,7 @@ mod tests {
 
     #[test]
     fn unmeasured_metric_leaves_the_assertion_undecided() {
-        let assertion: Assertion = "ops.read.latency.p99 < 1s".parse().unwrap();
+        let assertion = Assertion::from("ops.read.latency.p99 < 1s");
         assertion.verify(&catalog()).unwrap();
         let (validity, anomaly) = assertion.evaluate(&metrics()).unwrap_err();
         assert_eq!(validity, Validity::Unknown);
@@ -676,11 +602,30 @@ mod tests {
     }
 
     #[test]
+    fn error_that_never_occurred_has_the_count_zero() {
+        let mut catalog = MetricCatalog::default();
+        crate::stats::register_metrics(&mut catalog, &["read"]);
+        let mut metrics = Metrics::default();
+        metrics.count("ops.fail", 1);
+        metrics.count("ops.fail.temporarily-unavailable", 1);
+
+        let holds = |text| Assertion::from(text).evaluate(&metrics).is_ok();
+        assert!(holds("ops.fail.timeout == 0"));
+        // No read was counted, and error 11 is counted under its name.
+        assert!(!holds("ops.read.fail.timeout == 0"));
+        assert!(!holds("ops.fail.error-11 == 0"));
+
+        let mistyped = Assertion::from("ops.fail.timout == 0").verify(&catalog);
+        let suggestion = Reason::MisspelledMetric("ops.fail.timeout".into());
+        assert_eq!(mistyped.unwrap_err().reason, suggestion);
+    }
+
+    #[test]
     fn unmeasured_metric_is_not_taken_for_a_typo() {
         let mut metrics = Metrics::default();
         metrics.count("net.servers.msgs", 0);
 
-        let assertion: Assertion = "net.servers.msgs-per-op < 30".parse().unwrap();
+        let assertion = Assertion::from("net.servers.msgs-per-op < 30");
         let (_, anomaly) = assertion.evaluate(&metrics).unwrap_err();
         assert!(!anomaly.text.contains("did you mean"), "{}", anomaly.text);
     }
@@ -693,7 +638,7 @@ mod tests {
             if let Some(gap) = gap {
                 metrics.set("g-set.read-gap", Metric::Duration(gap));
             }
-            let assertion: Assertion = format!("g-set.stable-latency.max {limit}").parse().unwrap();
+            let assertion = Assertion::from(format!("g-set.stable-latency.max {limit}"));
             let failure = assertion.evaluate(&metrics).err();
             failure.map_or(Validity::Valid, |(validity, _)| validity)
         };
@@ -707,7 +652,7 @@ mod tests {
     #[test]
     fn failure_reports_the_measured_value() {
         let evaluate = |text: &str| {
-            let assertion: Assertion = text.parse().unwrap();
+            let assertion = Assertion::from(text);
             let (validity, anomaly) = assertion.evaluate(&metrics()).unwrap_err();
             assert_eq!(validity, Validity::Invalid);
             anomaly.text
@@ -735,8 +680,8 @@ mod tests {
             (">= 80%", Metric::Number(0.798), "79.8%"),
             (">= 80%", Metric::Number(0.612_3), "61%"),
         ] {
-            let assertion: Assertion = format!("metric {condition}").parse().unwrap();
-            assert_eq!(assertion.limit().format_measured(metric), expected);
+            let assertion = Assertion::from(format!("metric {condition}"));
+            assert_eq!(assertion.limit().unwrap().format_measured(metric), expected);
         }
     }
 }

@@ -1,107 +1,65 @@
 //! Limits that refer to an earlier result, such as `net.servers.bytes-per-op <= baseline + 10%`.
 //!
-//! Such a limit cannot be checked as it is written. Before each run, it is *resolved* into an
-//! ordinary [`Assertion`], whose text starts with the number that the limit came to:
-//! `net.servers.bytes-per-op <= 440 (baseline 400 + 10%)`. The run stores that text, so it can be
-//! repeated without the baseline.
+//! Such a limit cannot be checked as it is written. Before each run, it is *resolved*, which gives
+//! it the baseline's figure. The run stores it as `net.servers.bytes-per-op <= 440 (baseline 400 +
+//! 10%)`, so that it can be repeated without the baseline.
 
+use std::fmt;
 use std::time::Duration;
 
 use swelkie_protocol::units::exact_duration;
 
-use super::{
-    Assertion, AssertionError, Comparison, Limit, Operand, Reason, in_base_unit, parse_operand,
-    split_condition,
-};
-use crate::catalog::{MetricCatalog, MetricKind};
+use super::limit::{Comparison, Limit, Operand, in_base_unit};
+use super::parse_operand;
 use crate::metrics::Metric;
 
 const KEYWORD: &str = "baseline";
 
-/// A condition that compares a metric with its value in a baseline.
+/// The way in which a metric is compared with its value in a baseline.
 #[derive(Clone, Debug, PartialEq)]
-pub struct RelativeAssertion {
-    /// The condition, with the margin as its operand. A margin that is subtracted is negative.
-    condition: Assertion,
+pub(super) struct Margin {
+    /// The comparison, with the margin as its operand. A margin that is subtracted is negative.
+    pub limit: Limit,
     /// The margin as it was written, such as `+ 10%`. It is empty if there is none.
-    margin: String,
+    text: String,
 }
 
-impl RelativeAssertion {
-    /// Parses `text`. Returns `None` unless it is a well-formed limit that has yet to be resolved.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<RelativeAssertion> {
-        let (name, comparison, value) = split_condition(text).ok()?;
-        let margin = value.strip_prefix(KEYWORD)?.trim();
-        let limit = Limit {
-            comparison,
-            operand: parse_margin(margin)?,
-        };
-        Some(RelativeAssertion {
-            condition: Assertion {
-                name,
-                limit,
-                text: text.trim().to_owned(),
-                baseline: None,
-            },
-            margin: margin.to_owned(),
-        })
-    }
-
-    /// Returns the name of the metric.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        &self.condition.name
-    }
-
-    /// Returns the comparison. Its operand is the margin, and not the bound.
-    #[must_use]
-    pub fn margin(&self) -> Limit {
-        self.condition.limit
-    }
-
-    /// Checks that the metric exists, and that the unit of the margin fits it.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Assertion::verify`].
-    pub fn verify(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
-        let is_percent = matches!(self.margin().operand, Operand::Percent(_));
-        if is_percent && catalog.find(self.name()).is_some() {
-            return Ok(());
-        }
-        self.condition.verify(catalog)
-    }
-
+impl Margin {
     /// Returns the limit that the condition comes to if the baseline has measured `figure`.
-    #[must_use]
-    pub fn limit(&self, figure: Metric) -> Limit {
-        let base = in_base_unit(figure);
-        let bound = match self.margin().operand {
+    pub(super) fn limit(&self, figure: Metric) -> Limit {
+        let bound = self.apply(in_base_unit(figure));
+        Limit::new(self.limit.comparison, operand(bound, figure))
+    }
+
+    fn apply(&self, base: f64) -> f64 {
+        match self.limit.operand {
             Operand::Percent(share) => base + base * share,
             Operand::Plain(margin) | Operand::Time(margin) => base + margin,
-        };
-        Limit {
-            operand: operand(bound, figure.into()),
-            ..self.margin()
         }
     }
 
-    /// Returns the text of the [`Assertion`] for a run whose baseline has measured `figure`.
-    #[must_use]
-    pub fn resolve(&self, figure: Metric) -> String {
-        let limit = self.limit(figure);
-        let bound = format_exactly(limit.operand);
-        let base = format_exactly(operand(in_base_unit(figure), figure.into()));
-        let origin = format!("{KEYWORD} {base} {}", self.margin);
-        let (name, operator) = (self.name(), limit.operator());
-        format!("{name} {operator} {bound} ({})", origin.trim_end())
+    /// Formats the condition for a baseline with this `figure`, as in `<= 440 (baseline 400 + 10%)`.
+    pub(super) fn format_resolved(&self, figure: Metric) -> String {
+        let bound = format_exactly(self.limit(figure).operand);
+        let base = format_exactly(operand(in_base_unit(figure), figure));
+        let origin = format!("{KEYWORD} {base} {}", self.text);
+        format!("{} {bound} ({})", self.limit.operator(), origin.trim_end())
     }
 }
 
-fn operand(value: f64, kind: MetricKind) -> Operand {
-    match kind {
-        MetricKind::Duration => Operand::Time(value.round().max(0.0)),
-        MetricKind::Count | MetricKind::Number => Operand::Plain(value),
+/// Formats the condition as in `<= baseline + 10%`.
+impl fmt::Display for Margin {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let text = format!("{} {KEYWORD} {}", self.limit.operator(), self.text);
+        f.write_str(text.trim_end())
+    }
+}
+
+/// Returns `value` as an operand with the unit of `figure`.
+fn operand(value: f64, figure: Metric) -> Operand {
+    match figure {
+        Metric::Count(_) | Metric::Number(_) => Operand::Plain(value),
+        Metric::Duration(_) => Operand::Time(value.round().max(0.0)),
     }
 }
 
@@ -132,41 +90,34 @@ pub(super) fn mentions_baseline(value: &str) -> bool {
     value.to_lowercase().contains(KEYWORD)
 }
 
-/// Parses a resolved limit, whose `value` is a text such as `440 (baseline 400 + 10%)`.
-pub(super) fn parse_resolved(
-    name: &str,
-    comparison: Comparison,
-    value: &str,
-) -> Result<Assertion, Reason> {
-    if value
-        .strip_prefix(KEYWORD)
-        .is_some_and(|margin| parse_margin(margin.trim()).is_some())
-    {
-        return Err(Reason::NoBaseline);
-    }
+/// Parses a `value` such as `baseline + 10%`, or `440 (baseline 400 + 10%)`, which also has the
+/// baseline's figure.
+pub(super) fn parse(comparison: Comparison, value: &str) -> Option<(Margin, Option<Metric>)> {
+    let (text, figure) = match value.strip_prefix(KEYWORD) {
+        Some(margin) => (margin.trim(), None),
+        None => {
+            // The bound follows from the rest, and is only there for the reader.
+            let (bound, origin) = value.strip_suffix(')')?.split_once('(')?;
+            parse_operand(bound.trim()).ok()?;
 
-    let parse = || {
-        let (bound, origin) = value.strip_suffix(')')?.split_once('(')?;
-        let origin = origin.strip_prefix(KEYWORD)?.trim();
-        let (base, margin) = origin.split_once(' ').unwrap_or((origin, ""));
-        let baseline = match parse_operand(base).ok()? {
-            Operand::Plain(number) | Operand::Percent(number) => Metric::Number(number),
-            Operand::Time(nanos) => Metric::Duration(nanos as u64),
-        };
-
-        // Messages quote the limit as the user has written it.
-        let text = format!("{name} {} {KEYWORD} {margin}", comparison.symbol());
-        Some(Assertion {
-            name: name.to_owned(),
-            limit: Limit {
-                comparison,
-                operand: parse_operand(bound.trim()).ok()?,
-            },
-            text: text.trim_end().to_owned(),
-            baseline: Some(baseline),
-        })
+            let origin = origin.strip_prefix(KEYWORD)?.trim();
+            let (figure, margin) = origin.split_once(' ').unwrap_or((origin, ""));
+            (margin, Some(parse_figure(figure)?))
+        }
     };
-    parse().ok_or(Reason::Margin)
+
+    let margin = Margin {
+        limit: Limit::new(comparison, parse_margin(text)?),
+        text: text.to_owned(),
+    };
+    Some((margin, figure))
+}
+
+fn parse_figure(text: &str) -> Option<Metric> {
+    Some(match parse_operand(text).ok()? {
+        Operand::Plain(number) | Operand::Percent(number) => Metric::Number(number),
+        Operand::Time(nanos) => Metric::Duration(nanos as u64),
+    })
 }
 
 /// Formats the change from `old` to `new`, such as `+12%`. Returns `None` for a change from zero,
@@ -190,17 +141,21 @@ pub fn format_change(old: f64, new: f64) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::assertion::{Assertion, Reason};
+    use crate::catalog::MetricCatalog;
     use crate::metrics::Metrics;
 
     const MS: u64 = 1_000_000;
 
     fn resolve(text: &str, figure: Metric) -> String {
-        RelativeAssertion::parse(text).unwrap().resolve(figure)
+        let mut assertion = Assertion::from(text);
+        assertion.set_baseline(figure);
+        assertion.to_string()
     }
 
     /// Returns the message of the anomaly, or `None` if the limit holds.
     fn evaluate(text: &str, old: Metric, new: Metric) -> Option<String> {
-        let assertion: Assertion = resolve(text, old).parse().unwrap();
+        let assertion = Assertion::from(resolve(text, old));
         let mut metrics = Metrics::default();
         metrics.set(assertion.name(), new);
         Some(assertion.evaluate(&metrics).err()?.1.text)
@@ -233,7 +188,7 @@ mod tests {
             ),
         ] {
             assert_eq!(resolve(text, figure), expected);
-            assert!(expected.parse::<Assertion>().unwrap().has_baseline());
+            assert_eq!(Assertion::from(expected).to_string(), expected);
         }
     }
 
@@ -267,7 +222,12 @@ mod tests {
 
     #[test]
     fn unresolved_or_malformed_limit_is_no_assertion() {
-        let reason = |text: &str| text.parse::<Assertion>().unwrap_err().reason;
+        let reason = |text: &str| {
+            Assertion::from(text)
+                .verify(&MetricCatalog::default())
+                .unwrap_err()
+                .reason
+        };
         assert_eq!(reason("a <= baseline + 10%"), Reason::NoBaseline);
         for value in [
             "baseline * 2",
@@ -279,27 +239,26 @@ mod tests {
         ] {
             let text = format!("a <= {value}");
             assert_eq!(reason(&text), Reason::Margin, "{text}");
-            assert_eq!(RelativeAssertion::parse(&text), None, "{text}");
         }
     }
 
     #[test]
     fn margin_is_a_percentage_or_has_the_unit_of_the_metric() {
         let mut catalog = MetricCatalog::default();
-        catalog.add(MetricKind::Duration, "time");
-        catalog.add(MetricKind::Count, "count");
+        catalog.add("time.startup");
+        catalog.add("count");
         for (text, is_valid) in [
-            ("time < baseline", true),
-            ("time < baseline + 5%", true),
-            ("time < baseline + 5ms", true),
-            ("time < baseline + 5", false),
+            ("time.startup < baseline", true),
+            ("time.startup < baseline + 5%", true),
+            ("time.startup < baseline + 5ms", true),
+            ("time.startup < baseline + 5", false),
             ("count < baseline + 5%", true),
             ("count < baseline + 5", true),
             ("count < baseline + 5ms", false),
             ("cuont < baseline", false),
         ] {
-            let limit = RelativeAssertion::parse(text).unwrap();
-            assert_eq!(limit.verify(&catalog).is_ok(), is_valid, "{text}");
+            let limit = Assertion::from(text);
+            assert_eq!(limit.verify_metric(&catalog).is_ok(), is_valid, "{text}");
         }
     }
 }

@@ -31,7 +31,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_protocol::text::{excerpt, list, short};
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CaveatKind};
@@ -532,5 +532,5 @@ pub fn register_metrics(catalog: &mut MetricCatalog) {
         "concurrent-count",
         "reconciled-count",
     ];
-    catalog.add_all(MetricKind::Count, "bank", &counts);
+    catalog.add_all("bank", &counts);
 }

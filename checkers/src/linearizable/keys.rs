@@ -20,7 +20,7 @@ use super::evidence;
 use super::register::{Access, Call, INITIAL, Position, Value};
 use super::search::{SearchResult, with_limit};
 use super::violation::{Rejections, Violation};
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Operation, Outcome};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -104,7 +104,7 @@ pub(super) fn check_with_budget(history: &History, initial: &str, budget: u64) -
 #[doc(hidden)]
 pub fn register_metrics(catalog: &mut MetricCatalog) {
     let counts = ["key-count", "invalid-key-count"];
-    catalog.add_all(MetricKind::Count, "lin-kv", &counts);
+    catalog.add_all("lin-kv", &counts);
 }
 
 /// The keys that were not shown to be linearizable.

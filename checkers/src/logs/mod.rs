@@ -32,10 +32,10 @@ mod replicas;
 #[cfg(test)]
 mod tests;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Nanos, Operation};
-use crate::liveness;
 use crate::verdict::Verdict;
+use crate::{liveness, stats};
 use checker::Analysis;
 
 pub use parse::PollResult;
@@ -62,6 +62,8 @@ pub fn check(history: &History) -> Verdict {
         .metrics
         .count("kafka.unseen", all_lags.len() - lags.len());
     verdict.metrics.quantiles("kafka.lag", lags);
+    // The statistics of the operations replace this count if a commit has timed out.
+    verdict.metrics.count(stats::FOLLOW_UP_TIMEOUTS, 0);
 
     liveness::check_requests(history, &mut verdict, request_type);
     verdict
@@ -87,9 +89,9 @@ pub fn lags(history: &History) -> Vec<(usize, Option<Nanos>)> {
 
 /// Registers the metrics that [`check`] sets.
 pub fn register_metrics(catalog: &mut MetricCatalog) {
-    catalog.add_all(MetricKind::Count, "kafka", &["sent", "unseen"]);
+    catalog.add_all("kafka", &["sent", "unseen"]);
     catalog.add_quantiles("kafka.lag");
     for kind in &evidence::VIOLATIONS {
-        catalog.add(MetricKind::Count, evidence::metric_name(kind));
+        catalog.add(evidence::metric_name(kind));
     }
 }

@@ -27,7 +27,7 @@ use std::fmt::Write as _;
 use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, list, short};
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, MAX_EXAMPLES, Operation, Outcome, Phase, TieRule, Value};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
@@ -425,5 +425,5 @@ pub fn register_metrics(catalog: &mut MetricCatalog) {
         "missing-count",
         "duplicated-count",
     ];
-    catalog.add_all(MetricKind::Count, "queue", &counts);
+    catalog.add_all("queue", &counts);
 }

@@ -56,7 +56,7 @@ mod scan;
 
 use std::collections::BTreeMap;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Value};
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
@@ -182,14 +182,11 @@ const KINDS: [AnomalyKind; 6] = [
 /// Registers the metrics that [`check`] and [`check_fresh`] set.
 pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
     for kind in &KINDS {
-        catalog.add(MetricKind::Count, rules.anomaly_metric(kind));
+        catalog.add(rules.anomaly_metric(kind));
     }
-    catalog.add(
-        MetricKind::Count,
-        rules.anomaly_metric(&AnomalyKind::StaleRead),
-    );
+    catalog.add(rules.anomaly_metric(&AnomalyKind::StaleRead));
     let acknowledged_lost = format!("{}.{ACKNOWLEDGED_LOST}", rules.prefix);
-    catalog.add(MetricKind::Count, acknowledged_lost);
+    catalog.add(acknowledged_lost);
     set_full::register_metrics(catalog, rules.prefix);
 }
 
@@ -199,10 +196,7 @@ pub fn register_audience_metrics(
     rules: &Rules,
     classes: &[&'static str],
 ) {
-    catalog.add(
-        MetricKind::Count,
-        rules.anomaly_metric(&AnomalyKind::Leaked),
-    );
+    catalog.add(rules.anomaly_metric(&AnomalyKind::Leaked));
     set_full::register_class_metrics(catalog, rules.prefix, classes);
 }
 

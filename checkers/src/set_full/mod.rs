@@ -47,7 +47,7 @@ mod resolution;
 
 use std::collections::BTreeMap;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Nanos, Outcome, Value};
 use crate::index::Index;
 use crate::metrics::{Metric, Metrics, ORDER_STATISTICS};
@@ -481,9 +481,9 @@ fn write_quantiles(verdict: &mut Verdict, name: &str, mut sample: Vec<Latency>) 
 
 /// Registers the metrics that [`SetFull::write_metrics`] sets.
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
-    catalog.add_all(MetricKind::Count, prefix, &COUNTS);
-    catalog.add(MetricKind::Count, format!("{prefix}.maelstrom.valid"));
-    catalog.add(MetricKind::Duration, resolution::metric_name(prefix));
+    catalog.add_all(prefix, &COUNTS);
+    catalog.add(format!("{prefix}.maelstrom.valid"));
+    catalog.add(resolution::metric_name(prefix));
     for name in ["stable-latency", "lost-latency", ARRIVED_LATENCY] {
         add_quantiles(catalog, &format!("{prefix}.{name}"));
     }
@@ -503,7 +503,7 @@ pub(crate) fn register_class_metrics(
 
 fn add_quantiles(catalog: &mut MetricCatalog, name: &str) {
     for (quantile, _) in ORDER_STATISTICS {
-        catalog.add(MetricKind::Duration, format!("{name}.{quantile}"));
+        catalog.add(format!("{name}.{quantile}"));
     }
 }
 

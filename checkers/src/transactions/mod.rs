@@ -69,7 +69,7 @@ mod visibility;
 
 use itertools::Itertools as _;
 
-use crate::catalog::{MetricCatalog, MetricKind};
+use crate::catalog::MetricCatalog;
 use crate::history::{History, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
@@ -399,8 +399,8 @@ fn list_names(models: &[Model]) -> String {
 /// Registers the metrics that [`check`] sets.
 #[doc(hidden)]
 pub fn register_metrics(catalog: &mut MetricCatalog) {
-    catalog.add(MetricKind::Count, "txn.committed");
-    catalog.add(MetricKind::Count, "txn.complete");
-    catalog.add(MetricKind::Count, REPLICATED);
-    catalog.add(MetricKind::Count, "txn.anomalies.*");
+    catalog.add("txn.committed");
+    catalog.add("txn.complete");
+    catalog.add(REPLICATED);
+    catalog.add("txn.anomalies.*");
 }

@@ -263,7 +263,10 @@ fn remaining_flags_set_their_options() {
     assert_eq!(options.trace, Some(TraceFormat::Flame));
     assert!(options.log_stderr() && options.log_net_send() && options.log_net_recv());
     assert_eq!(options.availability, Some(vec![Availability::Total]));
-    assert_eq!(options.assertions(), ["ops.ok > 3", "ops.fail < 1"]);
+    assert_eq!(
+        options.assertions(),
+        ["ops.ok > 3".into(), "ops.fail < 1".into()]
+    );
 
     assert_eq!(
         accepted("--availability majority --availability 99.9%").availability(),

@@ -140,7 +140,8 @@ impl RunSpecBuilder {
 
     /// Adds a condition on a metric, such as `net.servers.msgs-per-op < 20`.
     pub fn assert(mut self, condition: impl Into<String>) -> Self {
-        self.0.assert.get_or_insert_default().push(condition.into());
+        let text: String = condition.into();
+        self.0.assert.get_or_insert_default().push(text.into());
         self
     }
 

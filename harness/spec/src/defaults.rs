@@ -341,9 +341,10 @@ impl RunSpec {
     /// Returns the longest limit on a stable latency, or zero if there is none.
     fn stable_latency_limit(&self) -> Duration {
         let limits = self
-            .parsed_assertions()
+            .assertions()
+            .iter()
             .filter(|assertion| workload_of_latency(assertion.name()).is_some())
-            .filter_map(|assertion| match assertion.limit().operand() {
+            .filter_map(|assertion| match assertion.limit()?.operand() {
                 Operand::Time(nanos) => Some(Duration::from_nanos(nanos as u64)),
                 Operand::Plain(_) | Operand::Percent(_) => None,
             });
@@ -353,8 +354,9 @@ impl RunSpec {
     /// Returns the limits on the metrics that the reads of the recovery phase measure.
     fn limits_measured_by_reads(&self) -> Option<MeasuredLimits> {
         let expiries: Vec<Duration> = self
-            .parsed_assertions()
-            .flat_map(|assertion| self.expiries(&assertion))
+            .assertions()
+            .iter()
+            .flat_map(|assertion| self.expiries(assertion))
             .collect();
         Some(MeasuredLimits {
             earliest: *expiries.iter().min()?,
@@ -371,7 +373,7 @@ impl RunSpec {
     /// Returns the earliest and the latest time after the main phase at which the limit of
     /// `assertion` can expire, or nothing if the reads of the recovery phase do not measure it.
     fn expiries(&self, assertion: &Assertion) -> Vec<Duration> {
-        let Operand::Time(nanos) = assertion.limit().operand() else {
+        let Some(Operand::Time(nanos)) = assertion.limit().map(|limit| limit.operand()) else {
             return Vec::new();
         };
         let limit = Duration::from_nanos(nanos as u64);
@@ -402,22 +404,16 @@ impl RunSpec {
 
     /// Returns the assertions on metrics, such as `net.servers.msgs-per-op < 20`.
     #[must_use]
-    pub fn assertions(&self) -> &[String] {
+    pub fn assertions(&self) -> &[Assertion] {
         self.assert.as_deref().unwrap_or_default()
     }
 
     /// Returns `true` if there is an assertion on a metric whose name satisfies `is_wanted`.
     #[must_use]
     pub fn asserts_on(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
-        self.parsed_assertions()
-            .any(|assertion| is_wanted(assertion.name()))
-    }
-
-    /// Parses the assertions. Ignores malformed assertions, which planning rejects.
-    fn parsed_assertions(&self) -> impl Iterator<Item = Assertion> {
         self.assertions()
             .iter()
-            .filter_map(|text| text.parse().ok())
+            .any(|assertion| is_wanted(assertion.name()))
     }
 
     /// Returns `true` if a checker or a model of the user needs the run's records.

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use swelkie_checkers::assertion::{Assertion, RelativeAssertion};
+use swelkie_checkers::catalog::Direction;
 
 use crate::input::InputFile;
 use crate::options::{Key, RunSpec};
@@ -42,15 +42,9 @@ impl RunSpec {
         add_defaults(&mut spec.env, defaults.env.as_deref(), |variable| {
             variable.name.clone()
         });
-        add_defaults(&mut spec.assert, defaults.assert.as_deref(), |text| {
-            if let Some(relative) = RelativeAssertion::parse(text) {
-                let is_lower_bound = relative.margin().is_lower_bound();
-                return Some((relative.name().to_owned(), is_lower_bound, true));
-            }
-            // A malformed limit has no metric. Planning rejects it.
-            let fixed: Assertion = text.parse().ok()?;
-            let is_lower_bound = fixed.limit().is_lower_bound();
-            Some((fixed.name().to_owned(), is_lower_bound, false))
+        add_defaults(&mut spec.assert, defaults.assert.as_deref(), |limit| {
+            let is_lower_bound = limit.direction() == Some(Direction::Higher);
+            (limit.name().to_owned(), is_lower_bound, limit.is_relative())
         });
         add_defaults(
             &mut spec.availability,

@@ -8,6 +8,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
@@ -18,11 +19,11 @@ use swelkie_protocol::units::split_duration;
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 
 use crate::syntax::{
-    ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
+    ARGUMENT, ASSERTION, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
     FAULT_KIND, FAULTS, FRACTION, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List,
     MILLIS, MODEL, NAME, NEGATIVE_BALANCES, NODE_COUNT, NODE_PATH, NODES_FILE, PATH,
     POSITIVE_SECONDS, PRIORITY, RATE, ROLE, SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand,
-    Syntax as _, TEXT, TOPOLOGY, TRACE, VARIABLE, Written,
+    Syntax as _, TOPOLOGY, TRACE, VARIABLE, Written,
 };
 use crate::values::{
     Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
@@ -375,7 +376,7 @@ options! {
     Availability("availability") => availability: Vec<Availability> = List(AVAILABILITY, Shorthand::None);
 
     /// Fail unless a metric meets this condition, such as 'net.servers.msgs-per-op < 20'
-    Assert("assert") => assert: Vec<String> = List(TEXT, Shorthand::None);
+    Assert("assert") => assert: Vec<Assertion> = List(ASSERTION, Shorthand::None);
 
     /// Also check the run with this program, which gets the run directory and exits with 0
     /// (valid), 1 (invalid) or 2 (unknown)

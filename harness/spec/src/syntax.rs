@@ -6,6 +6,7 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
@@ -220,8 +221,8 @@ pub(crate) const SWITCH: Scalar<bool> = Scalar {
     ..Scalar::new(|text| Ok(utf8(text)?.parse()?), |&on| Written::Boolean(on))
 };
 
-pub(crate) const TEXT: Scalar<String> =
-    Scalar::new(|text| Ok(utf8(text)?.to_owned()), Written::display);
+pub(crate) const ASSERTION: Scalar<Assertion> =
+    Scalar::new(|text| Ok(utf8(text)?.into()), Written::display);
 pub(crate) const NAME: Scalar<String> =
     Scalar::new(|text| Ok(utf8(text)?.trim().to_owned()), Written::display);
 

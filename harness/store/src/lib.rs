@@ -32,9 +32,6 @@ pub mod timeline;
 mod tree;
 mod warning;
 
-pub use catalog::{
-    BYTES_PER_OPERATION, KeyMetric, MESSAGES_PER_OPERATION, NEVER_ANSWERING, is_propagation_metric,
-    metric_catalog,
-};
+pub use catalog::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION, NEVER_ANSWERING, metric_catalog};
 pub use exit_status::ExitStatus;
 pub use run::{RunError, Watcher};

@@ -13,13 +13,10 @@ use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::Priority;
 use swelkie_spec::RunSpec;
-use swelkie_workloads::labels::Labels;
-use swelkie_workloads::registry::{self, Options};
 
 use crate::ExitStatus;
 use crate::baseline::Changes;
 pub use crate::cause::{Cause, Reason, format_count};
-use crate::metric_catalog;
 pub use crate::offset_mistake::OffsetMistake;
 pub use crate::warning::{Warning, WarningKind};
 
@@ -682,7 +679,7 @@ impl Report {
     #[doc(hidden)]
     pub fn from_json(json: &[u8]) -> Result<Report, ParseError> {
         let json = str::from_utf8(json)?;
-        let mut report: Report = match serde_json::from_str(json) {
+        let report: Report = match serde_json::from_str(json) {
             Ok(report) => report,
             Err(error) => {
                 // A report of another version may fail to parse. Check the version first, because
@@ -694,27 +691,7 @@ impl Report {
             }
         };
         check_version(report.version)?;
-        report.restore_metric_kinds();
         Ok(report)
-    }
-
-    /// Marks the metrics that are durations, which JSON does not distinguish from other numbers.
-    fn restore_metric_kinds(&mut self) {
-        // Build the workload with only the run's priorities, because no other option adds metrics
-        // that are durations.
-        let labels = self.spec.priorities.clone().map(|priorities| Labels {
-            priorities,
-            sensitivities: Vec::new(),
-            shape: Default::default(),
-            members: Vec::new(),
-        });
-        let options = Options {
-            labels: labels.filter(|labels| !labels.priorities.is_empty()),
-            ..Default::default()
-        };
-        if let Ok(workload) = registry::build(self.spec.workload(), &options) {
-            metric_catalog(&*workload).restore_kinds(&mut self.metrics);
-        }
     }
 
     /// Returns the names of the nodes.

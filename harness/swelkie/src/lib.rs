@@ -117,6 +117,7 @@ pub use harness::Harness;
 pub use run::run;
 
 // The specification of a run, and the values of its options.
+pub use swelkie_checkers::assertion::Assertion;
 pub use swelkie_checkers::availability::Availability;
 pub use swelkie_checkers::bank::NegativeBalances;
 pub use swelkie_checkers::set::Duplicates;

@@ -25,7 +25,7 @@ use rand::RngExt;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::json;
-use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
+use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::{self, LaggingNode, PollResult};
 use swelkie_checkers::{
@@ -697,7 +697,7 @@ impl Workload for Kafka {
         stats::register_metrics(catalog, &OPERATIONS);
         logs::register_metrics(catalog);
         for name in [FORGOTTEN_COMMITS, INVENTED_COMMITS, LAGGING_NODES] {
-            catalog.add(MetricKind::Count, name);
+            catalog.add(name);
         }
     }
 }

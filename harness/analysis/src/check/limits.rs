@@ -3,11 +3,12 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::{Assertion, Operand};
+use swelkie_checkers::catalog::{self, Direction, Source, TIME_TO_ALL};
 use swelkie_checkers::set_full::{Resolution, workload_of_latency};
 use swelkie_checkers::{Anomaly, History, Metric, Metrics, Nanos, StaleRead, Validity, Verdict};
 use swelkie_engine::{FaultRecord, FinishedRun};
 use swelkie_protocol::text::short;
-use swelkie_store::{KeyMetric, is_propagation_metric};
+use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::metrics::RECOVERY_TIME;
 use super::{JournalAnalysis, Requirements, circumstances};
@@ -32,7 +33,7 @@ pub(super) fn check(
         }
         if requirements.has_node_without_client
             && workload_of_latency(assertion.name()).is_some()
-            && !assertion.limit().is_lower_bound()
+            && assertion.direction() != Some(Direction::Higher)
         {
             return Err(assertion.undecided(format!(
                 "only reads show this latency, and some nodes have no client; {MORE_CLIENTS}"
@@ -47,14 +48,13 @@ pub(super) fn check(
 
     // The text ends with the measured value. Append the same unit that the results table of a suite
     // shows for this metric.
-    let metric = KeyMetric::find(assertion.name(), run.workload.name());
-    if let Some(metric) = metric {
-        let _ = write!(anomaly.text, " {metric}");
+    if let Some(label) = catalog::label(assertion.name()) {
+        let _ = write!(anomaly.text, " {label}");
     }
 
     let history = &run.history;
     let propagation = journal.propagation.as_ref();
-    let is_upper_bound = is_propagation_metric(assertion.name())
+    let is_upper_bound = assertion.metric().source == Source::Paths
         && propagation.is_some_and(|paths| paths.source().upper_bounds);
     if is_upper_bound {
         return Err(assertion.undecided(
@@ -74,7 +74,7 @@ pub(super) fn check(
         anomaly.value = Some(history.values.text(stale.value).to_owned());
         sentences.push(describe_stale_read(history, stale));
         sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));
-    } else if let Some(KeyMetric::TimeToAll(_)) = metric
+    } else if *assertion.metric() == TIME_TO_ALL
         && let Some(Metric::Duration(time)) = found.metrics.get(assertion.name())
         && let Some(value) =
             propagation.and_then(|paths| paths.value_that_took(time, &found.whereabouts))
@@ -84,7 +84,7 @@ pub(super) fn check(
         sentences.push(format!("Value {} took that long", short(value)));
     } else if assertion.name() == RECOVERY_TIME {
         sentences.extend(describe_recovery(run, &found.metrics));
-    } else if metric == Some(KeyMetric::MessagesPerOperation) {
+    } else if assertion.name() == MESSAGES_PER_OPERATION {
         sentences.extend(propagation.and_then(|paths| paths.describe_messages(&found.metrics)));
     }
     for sentence in sentences {
@@ -104,8 +104,7 @@ fn check_recovery_was_observed(
     assertion: &Assertion,
     metrics: &Metrics,
 ) -> Result<(), (Validity, Anomaly)> {
-    let limit = assertion.limit();
-    let Some(fault) = FaultRecord::last_ended(&run.faults) else {
+    let Some((limit, fault)) = assertion.limit().zip(FaultRecord::last_ended(&run.faults)) else {
         return Ok(());
     };
     let (Some(catch_up), Operand::Time(bound)) = (fault.catch_up, limit.operand()) else {

@@ -16,6 +16,7 @@ use swelkie::{
     LatencyDistribution, LatencyShape, ModelName, NegativeBalances, NodePath, Priority, Rate, Role,
     RunSpec, Seed, Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
 };
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::transactions::Model;
 use swelkie_spec::Key;
 
@@ -177,7 +178,7 @@ prop_compose! {
 prop_compose! {
     fn verdict_and_limits()(
         availability in list(prop_oneof![Just(Availability::Total), Just(Availability::Majority), (0.0..1.0).prop_map(Availability::AtLeast)]),
-        assert in list(TEXT),
+        assert in list(TEXT.prop_map(Assertion::from)),
         (checker, model, store) in (maybe(path()), maybe(path()), maybe(path())),
         (checker_timeout, recovery, agreement) in (maybe(duration()), maybe(duration()), maybe(duration())),
         (strict, recovery_fixed, run_to_end, no_store, no_messages) in (switch(), switch(), switch(), switch(), switch()),

@@ -413,7 +413,7 @@ impl LoadedSuite {
         // too.
         if self.is_builtin() && written.added.is_some() {
             let assertions = test.spec.assert.get_or_insert_default();
-            assertions.push(format!("{NEVER_ANSWERING} == 0"));
+            assertions.push(format!("{NEVER_ANSWERING} == 0").into());
         }
 
         // Drop the `explore` that a built-in suite sets, unless the nodes are simulated programs.

@@ -236,7 +236,7 @@ fn message_cost(node: &str, agreement: Option<u64>, assertion: Option<String>) -
         options.time_limit = Some(Duration::from_secs(2));
         options.latency = Some(Duration::from_millis(100));
         options.agreement = agreement.map(Duration::from_secs);
-        options.assert = assertion.map(|text| vec![text]);
+        options.assert = assertion.map(|text| vec![text.into()]);
     });
     let report = run.report();
     let cost = report.metrics.get("net.servers.msgs-per-op").unwrap();
@@ -284,7 +284,7 @@ fn msgs_per_op_is_always_assertable() {
     for run in [slow, without_final_reads] {
         let run = run.with(|options| {
             options.agreement = None;
-            options.assert = Some(vec!["net.servers.msgs-per-op < 100".to_owned()]);
+            options.assert = Some(vec!["net.servers.msgs-per-op < 100".into()]);
         });
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -308,7 +308,7 @@ fn run_without_operations_is_unknown() {
 fn assertion_on_a_metric_without_a_value_is_inconclusive() {
     let run = Run::sim("broadcast", "flood").with(|options| {
         options.time_limit = Some(Duration::ZERO);
-        options.assert = Some(vec!["ops.broadcast.latency.p99 < 1s".to_owned()]);
+        options.assert = Some(vec!["ops.broadcast.latency.p99 < 1s".into()]);
     });
     let report = run.report();
 

@@ -101,7 +101,7 @@ fn checker_cannot_improve_verdict() {
     let rejected = checked_by(idle(), "echo bad; exit 1").report();
     assert_eq!(keys(&rejected), ["bad"]);
 
-    let failing = echo().with(|options| options.assert = Some(vec!["ops.count < 1".to_owned()]));
+    let failing = echo().with(|options| options.assert = Some(vec!["ops.count < 1".into()]));
     assert_eq!(checked_by(failing, "exit 0").report().validity, Invalid);
 }
 

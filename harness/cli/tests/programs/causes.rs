@@ -220,7 +220,7 @@ fn vanished_value_lists_no_later_fault() {
 fn failed_latency_limit_offers_the_path_of_the_measured_value() {
     let run = Run::sim("broadcast", "flood").with(|options| {
         options.time_limit = Some(Duration::from_secs(2));
-        options.assert = Some(vec!["broadcast.stable-latency.max < 1ms".to_owned()]);
+        options.assert = Some(vec!["broadcast.stable-latency.max < 1ms".into()]);
     });
     let report = simulate(run, 1, "");
 

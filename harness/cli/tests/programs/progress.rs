@@ -205,7 +205,7 @@ fn slow_recovery_is_valid_and_measured() {
     }
 
     let bounded = stalling("lin-kv", "--out 2 60").with(|options| {
-        options.assert = Some(vec!["time.first-success < 10s".to_owned()]);
+        options.assert = Some(vec!["time.first-success < 10s".into()]);
     });
     assert_eq!(bounded.report().validity, Validity::Invalid);
 }

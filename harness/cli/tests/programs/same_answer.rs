@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
+use swelkie_checkers::catalog::{Source, describe};
 use swelkie_nodes::registry;
 
 use crate::common::project::Project;
@@ -45,7 +46,7 @@ fn assert_output_changes_nothing(project: &Project, arguments: &str) {
 
         let mut expected = metrics(&stored).clone();
         if options.contains("--no-messages") {
-            expected.retain(|name, _| !swelkie_store::is_propagation_metric(name));
+            expected.retain(|name, _| describe(name).source != Source::Paths);
         } else {
             assert_eq!(report["causes"], stored["causes"], "{arguments} {options}");
         }

@@ -151,9 +151,7 @@ fn time_that_may_be_too_long_fails_no_limit() {
         options.rate = Some(Rate::PerSecond(20.0));
         options.recovery = Some(Duration::from_secs(3));
         options.latency = Some(Duration::ZERO);
-        options.assert = Some(vec![
-            "broadcast.propagation.time-to-all.max < 1ms".to_owned(),
-        ]);
+        options.assert = Some(vec!["broadcast.propagation.time-to-all.max < 1ms".into()]);
     });
 
     let report = run.report_unchecked();

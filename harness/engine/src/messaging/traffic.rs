@@ -52,6 +52,17 @@ pub enum DropReason {
 }
 
 impl DropReason {
+    /// All reasons.
+    pub const ALL: [DropReason; 7] = [
+        DropReason::Loss,
+        DropReason::Partition,
+        DropReason::NodeDown,
+        DropReason::UnknownDestination,
+        DropReason::ClientGone,
+        DropReason::NotARequest,
+        DropReason::NoSocket,
+    ];
+
     /// Returns the name used in the journal and in metrics, such as `node-down`.
     #[must_use]
     pub fn as_str(self) -> &'static str {

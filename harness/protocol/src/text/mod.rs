@@ -184,10 +184,21 @@ pub fn three_digits(number: f64) -> String {
     } else if magnitude >= 999.5 {
         let sign = if number < 0.0 { "-" } else { "" };
         format!("{sign}{}", grouped(magnitude.round() as u64))
+    } else if magnitude < 0.005 {
+        // Show two digits, because `0.00` would look like nothing at all.
+        let decimals = leading_zeros(magnitude) + 2;
+        format!("{number:.decimals$}")
     } else {
         let decimals = decimals_for_three_digits(magnitude);
         format!("{number:.decimals$}")
     }
+}
+
+/// Returns the number of zeros between the decimal point and the first other digit of `value`.
+pub(crate) fn leading_zeros(value: f64) -> usize {
+    let text = value.fract().to_string();
+    let decimals = text.chars().skip("0.".len());
+    decimals.take_while(|&digit| digit == '0').count()
 }
 
 /// Returns the number of decimals with which a non-negative `value` shows three digits.

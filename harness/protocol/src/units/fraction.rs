@@ -2,6 +2,7 @@
 
 use super::decimal::{decimal, shift, split_number};
 use super::error::{UnitError, invalid_quantity};
+use crate::text::leading_zeros;
 
 pub(super) const FRACTION: &str = r#"a percentage such as "25%", from "0%" to "100%""#;
 
@@ -80,6 +81,8 @@ pub fn percent(fraction: f64) -> String {
         10.0.. => 0,
         1.0.. => 1,
         0.1.. => 2,
+        // Never round to 0% or 100%, which would hide a rare failure.
+        0.0..0.001 => leading_zeros(distance_to_bound) + 1,
         _ => 3,
     };
     format!("{percent:.decimals$}%")

@@ -27,6 +27,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
+use swelkie_checkers::catalog::is_key_metric;
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::{log_line, printable};
 use swelkie_store::report::Report;
@@ -148,20 +149,6 @@ fn run_parameters(report: &Report) -> Vec<(&'static str, String)> {
         parameters.push(("command", run.command.clone()));
     }
     parameters
-}
-
-/// Returns `true` if the metric is exported as a property. These are the metrics most often used
-/// in assertions: operation outcomes, message costs and tail latencies.
-pub(crate) fn is_key_metric(name: &str) -> bool {
-    let names = [
-        "ops.count",
-        "ops.ok",
-        "ops.fail",
-        "ops.info",
-        "time.recovery",
-    ];
-    let suffixes = [".msgs-per-op", ".p99", "-count"];
-    names.contains(&name) || suffixes.iter().any(|suffix| name.ends_with(suffix))
 }
 
 /// Builds a case with only its status and, for a failure, the command that reproduces it.

@@ -29,6 +29,7 @@ use std::time::Duration;
 
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
+use swelkie_checkers::catalog::is_key_metric;
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
 use swelkie_protocol::text::truncate_bytes;
@@ -200,10 +201,7 @@ impl Case {
             for fault in &mut report.faults {
                 fault.affected_nodes.clear();
             }
-            report
-                .metrics
-                .0
-                .retain(|name, _| junit::is_key_metric(name));
+            report.metrics.0.retain(|name, _| is_key_metric(name));
         }
     }
 

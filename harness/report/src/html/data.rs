@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use swelkie_checkers::assertion::{Assertion, Operand};
+use swelkie_checkers::catalog::{STABLE_LATENCY, TIME_TO_ALL};
 use swelkie_checkers::{Nanos, ValueId};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::timestamp;
-use swelkie_store::KeyMetric;
 use swelkie_store::archive::{Archive, Messages, Operations, RunState, Window};
 use swelkie_store::regular_file;
 use swelkie_store::report::{MergedTrace, Report};
@@ -95,12 +95,12 @@ struct LatencyLimit {
 fn missed_latency_limits(report: &Report) -> Vec<LatencyLimit> {
     let conditions = report.spec.assertions().iter();
     conditions
-        .filter_map(|text| missed_latency_limit(&text.parse().ok()?, report))
+        .filter_map(|assertion| missed_latency_limit(assertion, report))
         .collect()
 }
 
 fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<LatencyLimit> {
-    let limit = assertion.limit();
+    let limit = assertion.limit()?;
     let Operand::Time(nanos) = limit.operand() else {
         return None;
     };
@@ -110,14 +110,13 @@ fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<Latenc
 
     // A workload can give its values priorities, such as `urgent`, and then has latency metrics for
     // each priority. Ignore a limit on such a metric, because it does not apply to every value.
-    // `KeyMetric::find` returns `None` for those metrics.
-    let from_acknowledgment = match KeyMetric::find(assertion.name(), report.spec.workload())? {
-        KeyMetric::StableLatency(_) => true,
-        KeyMetric::TimeToAll(_) => false,
-        KeyMetric::MessagesPerOperation | KeyMetric::BytesPerOperation => return None,
+    let from_acknowledgment = match *assertion.metric() {
+        STABLE_LATENCY => true,
+        TIME_TO_ALL => false,
+        _ => return None,
     };
     Some(LatencyLimit {
-        condition: assertion.to_string(),
+        condition: assertion.text().to_owned(),
         nanos,
         from_acknowledgment,
     })

@@ -2,10 +2,10 @@
 //! with its evidence.
 
 use maud::{Markup, html};
+use swelkie_checkers::catalog::{Source, describe};
 use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped};
-use swelkie_store::KeyMetric;
 use swelkie_store::report::{Cause, LogLine, Report, ViolationReport};
 
 use crate::advice;
@@ -21,7 +21,6 @@ pub(super) struct Findings<'a> {
     pub anomalies: &'a [Anomaly],
     pub causes: &'a [Cause],
     pub cluster: Cluster<'a>,
-    pub workload: &'a str,
     /// The report of the run, or `None` for a checked history.
     pub report: Option<&'a Report>,
 }
@@ -32,7 +31,6 @@ impl<'a> Findings<'a> {
             anomalies: &report.anomalies,
             causes: &report.causes,
             cluster: report.into(),
-            workload: report.spec.workload(),
             report: Some(report),
         }
     }
@@ -130,10 +128,7 @@ impl<'a> Findings<'a> {
     fn anomaly(&self, (index, anomaly): (usize, &Anomaly)) -> Markup {
         let metric = anomaly.metric.as_deref();
         let is_about_traffic = anomaly.kind == AnomalyKind::MessageStorm
-            || matches!(
-                metric.and_then(|name| KeyMetric::find(name, self.workload)),
-                Some(KeyMetric::MessagesPerOperation | KeyMetric::BytesPerOperation)
-            );
+            || metric.is_some_and(|name| describe(name).source == Source::Traffic);
 
         html! {
             li.anomaly.traffic[is_about_traffic] id={ "anomaly-" (index) } {

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
+use swelkie_checkers::catalog::describe;
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_store::report::Report;
 
 use crate::page::safe_line;
-use crate::summary::{Detail, format_metric, message_types, metrics};
+use crate::summary::{Detail, message_types, metrics};
 
 /// Renders the numbers of the brief terminal summary.
 pub(crate) fn main_numbers(report: &Report) -> Markup {
@@ -81,7 +82,7 @@ pub(crate) fn all_metrics(metrics: &Metrics) -> Markup {
         @if !scalars.is_empty() {
             dl.scalars {
                 @for (name, metric) in &scalars {
-                    div { dt { code { (name) } } dd.number { (format_metric(*metric)) } }
+                    div { dt { code { (name) } } dd.number { (describe(name).format(*metric)) } }
                 }
             }
         }
@@ -121,7 +122,7 @@ fn distribution_table(distributions: &BTreeMap<&str, Quantiles>) -> Markup {
                         tr {
                             th scope="row" { code { (name) } }
                             @for cell in cells {
-                                td.number { @if let Some(metric) = cell { (format_metric(*metric)) } }
+                                td.number { @if let Some(metric) = cell { (metric) } }
                             }
                         }
                     }

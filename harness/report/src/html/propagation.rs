@@ -20,7 +20,6 @@ use swelkie_store::report::Report;
 use super::columns::{Columns, encode_optional};
 use super::index::{Endpoints, RowIndex};
 use super::operations::truncate;
-use crate::summary::format_metric;
 
 /// Maximum number of (value, node or service) pairs to track. Each takes about 100 bytes.
 const MAX_CELLS: usize = 1 << 21;
@@ -68,8 +67,8 @@ fn describe_timing(report: &Report) -> Option<String> {
         "{} reached {} (median {qualifier}{}, slowest {qualifier}{})",
         grouped(metrics.count_of(&format!("{prefix}.reached-all"))),
         report.describe_recipients(),
-        format_metric(metrics.get(&format!("{prefix}.time-to-all.p50"))?),
-        format_metric(metrics.get(&format!("{prefix}.time-to-all.max"))?),
+        metrics.get(&format!("{prefix}.time-to-all.p50"))?,
+        metrics.get(&format!("{prefix}.time-to-all.max"))?,
     ))
 }
 

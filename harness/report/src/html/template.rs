@@ -189,7 +189,6 @@ pub(super) fn render_history(
         anomalies: &verdict.anomalies,
         causes: &group_by_kind(&verdict.anomalies),
         cluster,
-        workload,
         report: None,
     };
     let body = html! {

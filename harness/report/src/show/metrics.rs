@@ -1,11 +1,12 @@
 //! Lists the metrics of a run, optionally filtered by name.
 
 use swelkie_checkers::Metrics;
+use swelkie_checkers::catalog::describe;
 use swelkie_protocol::text::table::GAP;
 use wildmatch::WildMatchPattern;
 
 use super::Terminal;
-use crate::summary::{SummaryWriter, format_metric, safe};
+use crate::summary::{SummaryWriter, safe};
 
 /// Returns the metrics whose names match `pattern`. A pattern with `*` is a glob that must match
 /// the whole name. Any other pattern matches as a substring.
@@ -33,7 +34,11 @@ pub fn render(metrics: &Metrics, terminal: &Terminal) -> String {
     let longest_name = metrics.0.keys().map(|name| name.chars().count()).max();
     let width = longest_name.unwrap_or(0) + GAP;
     for (name, &metric) in &metrics.0 {
-        out.line(&format!("{:<width$}{}", safe(name), format_metric(metric)));
+        out.line(&format!(
+            "{:<width$}{}",
+            safe(name),
+            describe(name).format(metric)
+        ));
     }
     terminal.finish(out)
 }

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_checkers::assertion::format_change;
+use swelkie_checkers::catalog;
 use swelkie_protocol::text::{counted, excerpt, list, three_digits};
 use swelkie_protocol::units::percent;
-use swelkie_store::KeyMetric;
 use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit};
 
 use super::{FAINT, Overview, SummaryWriter, validity_label};
@@ -46,7 +46,7 @@ pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
                 .figures
                 .iter()
                 .filter(|figure| claim_of(figure) == Some(claim));
-            let phrases: Vec<String> = figures.map(|figure| describe(figure, test)).collect();
+            let phrases: Vec<String> = figures.map(describe).collect();
             if !phrases.is_empty() {
                 lines.push(format!("{claim}{}: {}.", about(test), phrases.join(", ")));
             }
@@ -98,8 +98,8 @@ fn describe_no_change(changes: &Changes) -> Option<&'static str> {
 }
 
 /// Returns a phrase such as `bytes per operation +12%`.
-fn describe(figure: &FigureChange, test: &TestChanges) -> String {
-    let label = label(figure, test);
+fn describe(figure: &FigureChange) -> String {
+    let label = label(figure);
     match percentage(figure) {
         Some(change) => format!("{label} {change}"),
         None => format!(
@@ -114,17 +114,8 @@ fn percentage(figure: &FigureChange) -> Option<String> {
     format_change(figure.baseline?, figure.current?)
 }
 
-fn label(figure: &FigureChange, test: &TestChanges) -> String {
-    match (
-        KeyMetric::find(&figure.metric, &test.workload),
-        figure.metric.as_str(),
-    ) {
-        (Some(metric), _) => metric.to_string(),
-        (None, "ops.latency.p50") => "median time to reply".to_owned(),
-        (None, "ops.latency.max") => "max time to reply".to_owned(),
-        (None, "availability") => "successful operations".to_owned(),
-        (None, name) => excerpt(name, MAX_NAME),
-    }
+fn label(figure: &FigureChange) -> String {
+    catalog::label(&figure.metric).unwrap_or_else(|| excerpt(&figure.metric, MAX_NAME))
 }
 
 fn format_value(value: Option<f64>, unit: Unit) -> String {
@@ -151,7 +142,7 @@ pub fn overview(changes: &Changes) -> Overview {
         for figure in &test.figures {
             rows.push(vec![
                 std::mem::take(&mut name),
-                label(figure, test),
+                label(figure),
                 format_value(figure.baseline, figure.unit),
                 format_value(figure.current, figure.unit),
                 percentage(figure).unwrap_or_default(),

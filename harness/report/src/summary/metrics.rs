@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use swelkie_analysis::warnings::Coverage;
 use swelkie_checkers::availability::Availability;
+use swelkie_checkers::catalog::{MEDIAN, TIME_TO_REPLY};
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::set_full::Resolution;
 use swelkie_checkers::stats;
@@ -16,7 +17,7 @@ use swelkie_protocol::text::{counted, grouped, quantity};
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
 
-use super::{format_metric, safe};
+use super::safe;
 
 /// A labeled line of the summary: the label and its text.
 pub(crate) type SummaryLine = (&'static str, String);
@@ -43,10 +44,9 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
     if has_pending {
         columns.push(PENDING);
     }
-    columns.extend([
-        ("median latency", "latency.p50"),
-        ("p99 latency", "latency.p99"),
-    ]);
+    let [median, p99] =
+        [MEDIAN, "p99"].map(|each| TIME_TO_REPLY.label_of(each).unwrap_or_default());
+    columns.extend([(&*median, "latency.p50"), (&*p99, "latency.p99")]);
 
     let mut headings = vec!["operations".to_owned()];
     headings.extend(columns.iter().map(|(heading, _)| heading.to_string()));
@@ -56,7 +56,7 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
         let mut row = vec![kind.to_owned()];
         for (_, suffix) in &columns {
             let metric = metrics.get(&format!("ops.{kind}.{suffix}"));
-            row.push(metric.map_or_else(|| "–".to_owned(), format_metric));
+            row.push(metric.map_or_else(|| "–".to_owned(), |metric| metric.to_string()));
         }
         rows.push(row);
     }
@@ -216,10 +216,7 @@ fn add_lateness(facts: &mut Vec<SummaryLine>, report: &Report) {
         && let Some(lateness) = report.metrics.get("harness.lateness.p99")
         && lateness.as_f64() > 0.0
     {
-        let text = format!(
-            "{} p99 scheduling delay in Swelkie itself",
-            format_metric(lateness)
-        );
+        let text = format!("{lateness} p99 scheduling delay in Swelkie itself");
         facts.push(("lateness", text));
     }
 }
@@ -388,7 +385,7 @@ fn stable_latency(metrics: &Metrics, name: &str) -> Option<String> {
     }
 
     let max = format!("{name}.max");
-    let longest = format_metric(metrics.get(&max)?);
+    let longest = metrics.get(&max)?;
     if is_measured(metrics, &max) {
         Some(format!(
             "at least {longest} (max); the clients' reads cannot measure the median"
@@ -464,7 +461,7 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let text = match report.metrics.get("time.recovery") {
         Some(Metric::Duration(0)) if report.faults.is_empty() => format!("as soon as {start}"),
         Some(Metric::Duration(0)) => format!("no later than {start}"),
-        Some(duration) => format!("at most {} after {start}", format_metric(duration)),
+        Some(duration) => format!("at most {duration} after {start}"),
         // Say nothing if the run is valid although its reads never converged. The checker has then
         // accepted that some replica still lacked data at the end, so "not within" would wrongly
         // suggest a failure.
@@ -493,7 +490,7 @@ fn quantiles(metrics: &Metrics, name: &str) -> Option<String> {
         ("max", "max"),
     ] {
         let metric = metrics.get(&format!("{name}.{quantile}"))?;
-        parts.push(format!("{} ({label})", format_metric(metric)));
+        parts.push(format!("{metric} ({label})"));
     }
     Some(parts.join(", "))
 }

@@ -15,8 +15,8 @@ pub mod style;
 use std::time::Duration;
 
 use swelkie_analysis::check;
-use swelkie_checkers::{Metric, Metrics, Validity, Verdict};
-use swelkie_protocol::text::{counted, grouped, three_digits};
+use swelkie_checkers::{Metrics, Validity, Verdict};
+use swelkie_protocol::text::counted;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Determinism, Report, WarningKind};
@@ -312,16 +312,6 @@ fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
         && !is_brief
     {
         out.fact_unwrapped("files", &style::safe(&directory.display().to_string()));
-    }
-}
-
-/// Formats a metric for display: a duration with its unit, a count with thousands separators, and
-/// any other number to three significant digits.
-pub fn format_metric(metric: Metric) -> String {
-    match metric {
-        Metric::Duration(nanos) => short_duration(Duration::from_nanos(nanos)),
-        Metric::Count(count) => grouped(count),
-        Metric::Number(number) => three_digits(number),
     }
 }
 

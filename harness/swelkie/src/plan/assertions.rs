@@ -1,26 +1,23 @@
 //! Parses the conditions that `--assert` places on the metrics of a run.
 
 use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::catalog::Source;
 use swelkie_spec::{Key, RunSpec, UsageError};
-use swelkie_store::{is_propagation_metric, metric_catalog};
+use swelkie_store::metric_catalog;
 use swelkie_workloads::Workload;
 
 /// Parses the assertions, and checks that `workload` has their metrics and that one run can
 /// measure them all.
 pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Assertion>, UsageError> {
     let catalog = metric_catalog(workload);
-    let mut assertions = Vec::new();
-    for text in spec.assertions() {
-        let assertion: Assertion = text
-            .parse()
-            .map_err(|error| UsageError::invalid(Key::Assert, error))?;
+    let assertions = spec.assertions();
+    for assertion in assertions {
         assertion
             .verify(&catalog)
             .map_err(|error| UsageError::invalid(Key::Assert, error))?;
-        if spec.no_messages() && is_propagation_metric(assertion.name()) {
-            return Err(UsageError::LimitNeedsMessages(assertion.to_string()));
+        if spec.no_messages() && assertion.metric().source == Source::Paths {
+            return Err(UsageError::LimitNeedsMessages(assertion.text().to_owned()));
         }
-        assertions.push(assertion);
     }
 
     if spec.recovery().fixed
@@ -36,23 +33,17 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
         let limit = limit.to_string();
         return Err(UsageError::LimitNeedsReads { limit, other });
     }
-    Ok(assertions)
+    Ok(assertions.to_vec())
 }
 
 /// Returns `true` if `spec` sets a fixed limit on the messages that the nodes send. A limit that
 /// refers to a baseline does not count, because its run has to be measured as the baseline was.
 pub(crate) fn limits_traffic(spec: &RunSpec) -> bool {
-    let mut assertions = spec
-        .assertions()
-        .iter()
-        .filter_map(|text| text.parse().ok());
-    assertions.any(|assertion| is_fixed_traffic_limit(&assertion))
+    spec.assertions().iter().any(is_fixed_traffic_limit)
 }
 
 fn is_fixed_traffic_limit(assertion: &Assertion) -> bool {
-    let metric = assertion.name();
-    let is_traffic = metric.starts_with("net.servers.") || metric.starts_with("net.all.");
-    is_traffic && !assertion.has_baseline()
+    assertion.metric().source == Source::Traffic && !assertion.is_relative()
 }
 
 #[cfg(test)]
@@ -64,7 +55,7 @@ mod tests {
     fn limit_on_traffic_covers_the_whole_recovery_of_every_workload_that_has_one() {
         let waits = |workload: &str, node: &str, assertion: &str| {
             let spec = RunSpec {
-                assert: Some(vec![assertion.to_owned()]),
+                assert: Some(vec![assertion.into()]),
                 ..RunSpec::builder(workload).builtin(node).build()
             };
             Plan::new(&spec).unwrap().config.recovery.fixed

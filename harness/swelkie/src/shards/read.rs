@@ -12,7 +12,6 @@ use super::record::{DEPTH_IN_STORE, FILE_NAME, VERSION};
 use super::relocate::Relocation;
 use super::{MergeError, ShardProblem, ShardRecord, ShardResults};
 use crate::harness::Harness;
-use crate::suite::RunOutcome;
 
 /// A record, and the place where it was found.
 pub(super) struct FoundShard {
@@ -72,17 +71,12 @@ fn parse(path: &Path) -> io::Result<ShardRecord> {
     Ok(record)
 }
 
-/// Restores what the JSON of `results` does not have: the harness, and the units of metrics.
+/// Restores what the JSON of `results` does not have, which is the harness.
 fn restore(results: &mut ShardResults, harness: &Harness) {
     match results {
         ShardResults::Suite(suite) => {
             for test in &mut suite.tests {
                 test.harness = harness.clone();
-            }
-            for run in &mut suite.runs {
-                if let RunOutcome::Completed(summary) = &mut run.outcome {
-                    summary.restore_metric_kinds(&suite.tests[run.test]);
-                }
             }
         }
         ShardResults::Hunt(_) | ShardResults::Experiment(_) => {}

@@ -4,7 +4,6 @@
 //! any number of jobs, unless a signal or a limit on wall time cuts the suite short.
 
 use serde_json::{Map, Value, json};
-use swelkie_checkers::Metric;
 use swelkie_lab::interval::Confidence;
 
 use super::{Counts, Results, RunResult, TestResults, group_anomalies, warnings, worst};
@@ -62,7 +61,7 @@ fn test_summary(results: &TestResults, all: &Results) -> Value {
     let worst_metrics: Map<String, Value> = worst(&test.spec, runs)
         .into_iter()
         .map(|(name, worst)| {
-            let value = json!({ "value": metric_json(worst.value), "seed": worst.seed });
+            let value = json!({ "value": worst.value, "seed": worst.seed });
             (name, value)
         })
         .collect();
@@ -89,14 +88,6 @@ fn test_summary(results: &TestResults, all: &Results) -> Value {
     })
 }
 
-/// Converts a metric to the unit used in `results.json`. Durations are in milliseconds.
-fn metric_json(metric: Metric) -> Value {
-    match metric {
-        Metric::Count(count) => count.into(),
-        other => other.as_f64().into(),
-    }
-}
-
 fn run_json(run: &RunResult) -> Value {
     let mut entry = json!({
         "seed": run.seed,
@@ -110,11 +101,7 @@ fn run_json(run: &RunResult) -> Value {
         entry["validity"] = json!(summary.validity);
         entry["exit_status"] = json!(summary.exit_status);
         entry["anomalies"] = json!(summary.anomalies);
-        entry["metrics"] = summary
-            .metrics
-            .iter()
-            .map(|(name, &metric)| (name.clone(), metric_json(metric)))
-            .collect();
+        entry["metrics"] = json!(summary.metrics);
         entry["figures"] = json!(summary.figures);
         if summary.still_sending {
             entry["still_sending"] = true.into();

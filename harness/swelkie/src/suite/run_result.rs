@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::stats;
-use swelkie_checkers::{AnomalyKind, Metric, Metrics, Validity};
+use swelkie_checkers::{AnomalyKind, Metrics, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
 use swelkie_store::ExitStatus;
@@ -155,7 +155,7 @@ pub struct RunSummary {
     /// The kinds of protocol violations in this run that Maelstrom may reject.
     pub maelstrom_rejections: Vec<String>,
     /// The metrics shown in the results table, by name.
-    pub metrics: BTreeMap<String, Metric>,
+    pub metrics: Metrics,
     /// The metrics that a baseline records.
     #[serde(default)]
     pub figures: Metrics,
@@ -324,13 +324,6 @@ impl RunSummary {
         }
     }
 
-    /// Restores the units of the metrics, which JSON does not have, after deserialization.
-    pub(crate) fn restore_metric_kinds(&mut self, test: &TestCase) {
-        if let Some(report) = &self.report {
-            self.metrics = tracked_values(report, test);
-        }
-    }
-
     pub(super) fn wall_time(&self) -> Duration {
         Duration::try_from_secs_f64(self.wall_s).unwrap_or_default()
     }
@@ -347,13 +340,13 @@ pub(super) fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
 
 /// Returns the values in `report` of the metrics that the results of `test` show. Leaves out a
 /// value that was measured too coarsely to compare with its limit.
-fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
+fn tracked_values(report: &Report, test: &TestCase) -> Metrics {
     // Report no metrics for a run that stopped at a violation, because the limits apply to a run of
     // full length.
     if report.run.ended_at_violation {
-        return BTreeMap::new();
+        return Metrics::default();
     }
-    tracked_metrics(&test.spec)
+    let values = tracked_metrics(&test.spec)
         .into_iter()
         .filter_map(|tracked| {
             let value = report.metrics.get(&tracked.name)?;
@@ -365,8 +358,8 @@ fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> 
                 return None;
             }
             Some((tracked.name, value))
-        })
-        .collect()
+        });
+    Metrics(values.collect())
 }
 
 /// Returns the value of the counter metric `name`, or 0 if the report lacks it.

@@ -4,16 +4,15 @@
 //! ```text
 //! test          result  metric                  measured     limit
 //! 3d efficient  FAILED  messages per operation      31.2      < 30  not met
-//!                       median latency            294 ms  < 400 ms
+//!                       median stable latency     294 ms  < 400 ms
 //! ```
 
 use itertools::Itertools as _;
 use swelkie_checkers::assertion::{Limit, Operand};
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::{Metric, Validity, catalog};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::exact_fraction;
-use swelkie_report::summary::format_metric;
-use swelkie_store::{KeyMetric, MESSAGES_PER_OPERATION};
+use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
@@ -193,19 +192,20 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
         (None, Some(value)) if value.as_f64() == 0.0 => return None,
         (None, Some(_)) => None,
         (Some(limit), Some(value)) if !limit.holds_for(value) => Some(Shortfall::NotMet),
-        (Some(_), _) if summaries().all(|run| run.metrics.contains_key(&metric.name)) => None,
+        (Some(_), _) if summaries().all(|run| run.metrics.get(&metric.name).is_some()) => None,
         (Some(_), _) => Some(Shortfall::NotMeasured),
     };
 
     let is_lower_bound =
         metric.name == MESSAGES_PER_OPERATION && summaries().any(|run| run.still_sending);
     let measured = match worst {
-        Some(value) if is_lower_bound => format!("at least {}", format_metric(value)),
+        Some(value) if is_lower_bound => format!("at least {value}"),
         Some(value) => format_value(value, metric.limit),
         None => "–".to_owned(),
     };
     Some(Score {
-        label: label(&metric.name, test.test.spec.workload()),
+        label: catalog::label(&metric.name)
+            .unwrap_or_else(|| excerpt(&metric.name, MAX_METRIC_NAME)),
         measured,
         limit: metric
             .limit
@@ -216,15 +216,6 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
     })
 }
 
-/// Returns the label of a metric: plain words for a well-known metric, such as "messages per
-/// operation", and the metric's name for any other.
-fn label(name: &str, workload: &str) -> String {
-    match KeyMetric::find(name, workload) {
-        Some(metric) => metric.to_string(),
-        None => excerpt(name, MAX_METRIC_NAME),
-    }
-}
-
 /// Formats a measured value. Durations are in milliseconds even without a limit, so that the rows
 /// are easy to compare.
 fn format_value(value: Metric, limit: Option<Limit>) -> String {
@@ -233,7 +224,7 @@ fn format_value(value: Metric, limit: Option<Limit>) -> String {
         // Use milliseconds unless the duration is between 0 and 1 ms, where they would be too
         // coarse.
         (None, Metric::Duration(0 | 1_000_000..)) => format!("{} ms", three_digits(value.as_f64())),
-        (None, _) => format_metric(value),
+        (None, _) => value.to_string(),
     }
 }
 

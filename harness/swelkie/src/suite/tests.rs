@@ -454,12 +454,12 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
         "ops.ok < 1000",
         "availability >= 99.9%",
     ];
-    tests[0].spec.assert = Some(limits_of_test.map(str::to_owned).to_vec());
+    tests[0].spec.assert = Some(limits_of_test.map(Into::into).to_vec());
     tests[0].spec.latency = Some(Duration::from_millis(100));
-    tests[1].spec.assert = Some(vec!["broadcast.stable-latency.max < 1.5ms".to_owned()]);
+    tests[1].spec.assert = Some(vec!["broadcast.stable-latency.max < 1.5ms".into()]);
     tests[1].spec.time_limit = Some(Duration::ZERO);
     tests[2].spec.agreement = Some(Duration::ZERO);
-    tests[3].spec.assert = Some(vec!["broadcast.stable-latency.max < 10ms".to_owned()]);
+    tests[3].spec.assert = Some(vec!["broadcast.stable-latency.max < 10ms".into()]);
     for test in &mut tests[2..] {
         test.spec.availability = Some(vec!["total".parse().unwrap()]);
     }
@@ -538,11 +538,11 @@ fn shards_are_disjoint_complete_and_balanced() {
 #[test]
 fn worst_tracks_asserted_or_default_metrics() {
     let mut test = test_case("one", "flood", &[1, 2, 3]);
-    test.spec.assert = Some(vec!["ops.ok>=1".to_owned(), "ops.read.ok < 99".to_owned()]);
+    test.spec.assert = Some(vec!["ops.ok>=1".into(), "ops.read.ok < 99".into()]);
     let runs = run_suite(std::slice::from_ref(&test), &limits(2), &mut ());
     let metric = |seed: u64, name: &str| {
         let run = runs.iter().find(|run| run.seed == seed).unwrap();
-        run.summary().unwrap().metrics[name].as_f64()
+        run.summary().unwrap().metrics.0[name].as_f64()
     };
     let found = worst(&test.spec, &runs);
     let names: Vec<&str> = found.keys().map(String::as_str).collect();
@@ -684,7 +684,7 @@ fn missed_limit_skips_no_added_test() {
         test_case("original", "flood", &[1]),
         added_test("added", "flood"),
     ];
-    tests[0].spec.assert = Some(vec!["ops.ok < 1".to_owned()]);
+    tests[0].spec.assert = Some(vec!["ops.ok < 1".into()]);
 
     let runs = run_suite(&tests, &limits(1), &mut ());
     assert_eq!(

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use swelkie_checkers::Metric;
-use swelkie_checkers::assertion::{Assertion, Limit, Operand};
+use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::RunResult;
@@ -45,7 +45,7 @@ impl TrackedMetric {
         let mut found: Option<Worst> = None;
         for run in runs {
             if let Some(summary) = run.summary()
-                && let Some(&value) = summary.metrics.get(&self.name)
+                && let Some(value) = summary.metrics.get(&self.name)
                 && found.is_none_or(|known| self.badness(value) > self.badness(known.value))
             {
                 let seed = run.seed;
@@ -76,12 +76,11 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
         tracked.push(TrackedMetric::new("availability", Some(limit)));
     }
 
-    for text in spec.assertions() {
-        // A run with a malformed assertion does not start, so it has no metrics to track.
-        if let Ok(assertion) = text.parse::<Assertion>() {
-            let limit = assertion.limit();
+    for assertion in spec.assertions() {
+        // A limit that refers to a baseline differs between runs, so the test has none to show.
+        if let Some(limit) = assertion.limit() {
             tracked.push(TrackedMetric {
-                is_computed: assertion.has_baseline(),
+                is_computed: assertion.is_relative(),
                 ..TrackedMetric::new(assertion.name(), Some(limit))
             });
         }

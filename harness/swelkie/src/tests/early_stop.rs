@@ -146,7 +146,7 @@ fn stopped_run_is_a_prefix_and_reports_only_what_it_has_proved() {
         ("queue", Defect::AppliesFailedWrite),
     ] {
         let mut spec = stopping_spec(workload, "", Some(defect), 1);
-        spec.assert = Some(vec!["ops.count > 1000000".to_owned()]);
+        spec.assert = Some(vec!["ops.count > 1000000".into()]);
         let (stopped, result) = simulate(&spec, Some(defect));
         assert_eq!(stopped.end_reason, EndReason::SafetyViolated, "{workload}");
         assert!(stopped.milestones.healed.is_none(), "{workload}");

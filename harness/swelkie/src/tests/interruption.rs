@@ -21,7 +21,7 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
     options.run_to_end = Some(true);
     options.time_limit = Some(Duration::from_secs(10));
     options.latency = Some(Duration::from_millis(100));
-    options.assert = Some(assertions.iter().map(|&text| text.to_owned()).collect());
+    options.assert = Some(assertions.iter().map(|&text| text.into()).collect());
     let plan = crate::plan::Plan::new(&options).unwrap();
     let mut engine = Engine::new(plan.config);
     if after_ms == 0 {

@@ -30,7 +30,7 @@ fn spec(workload: &str, assertions: &[&str]) -> RunSpec {
         .build();
     spec.latency = Some(Duration::from_millis(1));
     spec.rpc_timeout = Some(Duration::from_millis(50));
-    spec.assert = Some(assertions.iter().map(ToString::to_string).collect());
+    spec.assert = Some(assertions.iter().map(|&text| text.into()).collect());
     spec
 }
 

@@ -93,7 +93,7 @@ fn commits_that_time_out_are_counted() {
 #[test]
 fn limit_on_the_metric_replaces_the_warning() {
     let mut spec = long_spec("g-counter").build();
-    spec.assert = Some(vec![format!("{NEVER_ANSWERING} == 0")]);
+    spec.assert = Some(vec![format!("{NEVER_ANSWERING} == 0").into()]);
     let checked = run_members(&spec, Mode::Simulated, n1_ignores_adds);
 
     checked.assert_finds(Validity::Invalid, "assertion");
@@ -264,7 +264,7 @@ fn node_that_rejects_every_update_of_its_own_copy_counts_for_the_metric() {
         let mut spec = long_spec(workload).build();
         run_members(&spec, Mode::Simulated, n1_rejects(kind, f64::MAX)).assert_valid();
 
-        spec.assert = Some(vec![format!("{NEVER_ANSWERING} == 0")]);
+        spec.assert = Some(vec![format!("{NEVER_ANSWERING} == 0").into()]);
         let checked = run_members(&spec, Mode::Simulated, n1_rejects(kind, f64::MAX));
         checked.assert_finds(Validity::Invalid, "assertion");
         for part in ["n1 replied to", "`temporarily-unavailable`"] {

@@ -466,7 +466,7 @@ fn contender_has_the_same_color_in_every_chart() {
     for count in [4, 20] {
         let chart = |first: u32| Tradeoff {
             title: "",
-            axes: ["x", "y"],
+            axes: ["x", "y"].map(str::to_owned),
             contenders: (first..count)
                 .map(|index| Contender {
                     name: format!("node {index}"),

@@ -31,7 +31,7 @@ pub struct Tradeoff {
     /// The caption.
     pub title: &'static str,
     /// The labels of the x axis and the y axis.
-    pub axes: [&'static str; 2],
+    pub axes: [String; 2],
     /// The points.
     pub contenders: Vec<Contender>,
 }
@@ -99,7 +99,7 @@ impl Tradeoff {
             color: color(contender).unwrap_or(GRAY),
         });
 
-        let [x_label, y_label] = self.axes;
+        let [x_label, y_label] = &self.axes;
         Chart::new(self.title.to_owned(), x_label, y_label, series).with_labels(labels.collect())
     }
 }

@@ -13,7 +13,7 @@ const LINK_METRICS = [
   ["messages", (link) => link.messages, formatCount],
   ["drop rate", (link) => link.dropped / link.messages, formatPercent],
   ["bytes", (link) => link.bytes, formatBytes],
-  ["median latency", (link) => quantile(Float64Array.from(link.latencies).sort(), 0.5), formatDuration],
+  ["median time in transit", (link) => quantile(Float64Array.from(link.latencies).sort(), 0.5), formatDuration],
 ];
 
 /** The roles whose messages count as being between nodes. */

@@ -1,17 +1,15 @@
 //! Works out how the figures and the verdicts of each test have changed since the baseline.
 
 use itertools::Itertools as _;
-use swelkie_checkers::assertion::Limit;
-use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
-use swelkie_checkers::{Metric, Validity};
+use swelkie_checkers::Validity;
+use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::catalog::{Direction, MetricKind, STABLE_LATENCY, Source, describe};
 use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit, VerdictChange};
 use swelkie_store::report::Report;
 
-use super::figures::{AVAILABILITY, read_gap, shown_metrics};
+use super::figures::{read_gap, shown_metrics};
 use super::{RunFigures, TestBaseline, relative_limits};
-use crate::plan::catalog;
 use crate::suite::compare::evidence::{Pair, clear_factor, first_is_lower};
-use crate::suite::worst::tracked_metrics;
 use crate::suite::{RunSummary, TestCase, TestResults};
 
 /// The smallest change of a cost or a latency that is called better or worse, as a share of the old
@@ -115,12 +113,11 @@ fn compare_test<'a>(
             .collect(),
         None => shown_metrics(&test.spec),
     };
-    let catalog = catalog(&test.spec).unwrap_or_default();
     for name in names.iter().unique() {
         let figure = Figure {
             name,
             test,
-            unit: unit(name, &catalog),
+            unit: unit(name),
             pairs: &pairs,
         };
         changes
@@ -160,7 +157,7 @@ impl Figure<'_> {
 
         // A count is cut short if the run ended while the nodes were still sending. It is then
         // comparable only with a count that was cut short by the same rule.
-        let is_cut_short = name.starts_with("net.servers.")
+        let is_cut_short = describe(name).source == Source::Traffic
             && self
                 .pairs
                 .iter()
@@ -204,7 +201,8 @@ impl Figure<'_> {
         if self.unit == Unit::Milliseconds && !(is_old_sound && is_new_sound) {
             return Trend::NotComparable;
         }
-        match self.prefers_higher().map(|higher| higher == has_risen) {
+        let prefers_higher = self.better().map(|better| better == Direction::Higher);
+        match prefers_higher.map(|higher| higher == has_risen) {
             Some(true) if is_new_sound => Trend::Better,
             Some(false) if is_old_sound => Trend::Worse,
             Some(_) => Trend::NotComparable,
@@ -214,7 +212,7 @@ impl Figure<'_> {
 
     /// Returns the smallest change from `old` that means anything.
     fn smallest_change(&self, old: f64) -> f64 {
-        if self.name.contains(".stable-latency.") {
+        if *describe(self.name) == STABLE_LATENCY {
             // Only reads show this latency, so it is no more precise than they are frequent.
             let gap = read_gap(&self.test.spec);
             let gaps = self.pairs.iter().filter_map(|pair| pair.old.get(&gap));
@@ -249,26 +247,14 @@ impl Figure<'_> {
         first_is_lower(&pairs.collect::<Vec<Pair>>())
     }
 
-    /// Returns `true` if higher values are better, or `None` if neither direction is.
-    fn prefers_higher(&self) -> Option<bool> {
-        if self.unit == Unit::Share {
-            return Some(true);
-        }
-        if self.unit == Unit::Milliseconds || self.name.starts_with("net.servers.") {
-            return Some(false);
-        }
-
-        // For any other metric, the user's limits tell.
-        let spec = &self.test.spec;
-        let fixed = tracked_metrics(spec)
-            .into_iter()
-            .filter(|metric| metric.name == self.name);
-        let relative = relative_limits(spec).filter(|limit| limit.name() == self.name);
-        let limits = fixed
-            .filter_map(|metric| metric.limit)
-            .chain(relative.map(|limit| limit.margin()));
-        let bounds = limits.filter(|limit| limit.operator().starts_with(['<', '>']));
-        bounds.map(Limit::is_lower_bound).all_equal_value().ok()
+    /// Returns the direction in which the metric improves, if the catalog or the user's limits tell.
+    fn better(&self) -> Option<Direction> {
+        let limits = self.test.spec.assertions().iter();
+        let own_limits = limits.filter(|limit| limit.name() == self.name);
+        let mut directions = own_limits.filter_map(Assertion::direction);
+        describe(self.name)
+            .better
+            .or(directions.all_equal_value().ok())
     }
 
     /// Returns `true` if the new run of `pair` has missed a limit that refers to the baseline.
@@ -277,28 +263,27 @@ impl Figure<'_> {
         let Some(TestBaseline::Earlier { runs, .. }) = &self.test.baseline else {
             return false;
         };
-        let old = RunFigures::find(runs, pair.new.seed, 1).and_then(|run| self.metric(run));
-        let (Some(old), Some(new)) = (old, self.metric(&pair.new)) else {
+        let earlier = RunFigures::find(runs, pair.new.seed, 1);
+        let Some(old) = earlier.and_then(|run| run.figures.get(self.name)) else {
             return false;
         };
-        relative_limits(&self.test.spec)
-            .any(|limit| limit.name() == self.name && !limit.limit(old).holds_for(new))
-    }
 
-    fn metric(&self, run: &RunFigures) -> Option<Metric> {
-        let value = run.get(self.name)?;
-        Some(match self.unit {
-            Unit::Milliseconds => Metric::Duration((value * 1e6).round() as u64),
-            Unit::Number | Unit::Share => Metric::Number(value),
+        let limits = relative_limits(&self.test.spec).filter(|limit| limit.name() == self.name);
+        limits.cloned().any(|mut limit| {
+            limit.set_baseline(old);
+            matches!(
+                limit.evaluate(&pair.new.figures),
+                Err((Validity::Invalid, _))
+            )
         })
     }
 }
 
-fn unit(name: &str, catalog: &MetricCatalog) -> Unit {
-    match catalog.find(name) {
-        Some(MetricKind::Duration) => Unit::Milliseconds,
-        _ if name == AVAILABILITY => Unit::Share,
-        _ => Unit::Number,
+fn unit(name: &str) -> Unit {
+    match describe(name).kind {
+        MetricKind::Duration => Unit::Milliseconds,
+        MetricKind::Share => Unit::Share,
+        MetricKind::Count | MetricKind::Number => Unit::Number,
     }
 }
 

@@ -13,7 +13,7 @@ use crate::suite::RunResult;
 use crate::suite::worst::tracked_metrics;
 
 /// The name of the metric for the share of operations that succeeded.
-pub(super) const AVAILABILITY: &str = "availability";
+const AVAILABILITY: &str = "availability";
 
 /// What a baseline knows about one run. The fields are named as in the JSON of a suite.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub struct RunFigures {
     pub(super) validity: Option<Validity>,
     #[serde(default)]
     anomalies: BTreeMap<String, u64>,
-    /// The measured values. After deserialization, durations are plain numbers of milliseconds.
+    /// The measured values.
     #[serde(default)]
     pub(super) figures: Metrics,
     /// See [`Report::still_sending`].

@@ -18,7 +18,7 @@ mod read;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::assertion::RelativeAssertion;
+use swelkie_checkers::assertion::Assertion;
 use swelkie_protocol::Seed;
 use swelkie_protocol::text::short;
 use swelkie_spec::{Keep, Key, RunSpec, UsageError};
@@ -321,30 +321,25 @@ impl TestBaseline {
             TestBaseline::Earlier { runs, .. } => RunFigures::find(runs, spec.seed().0, 1),
             TestBaseline::First | TestBaseline::New => None,
         };
-        let mut figures = earlier.map(|run| run.figures.clone()).unwrap_or_default();
-        catalog(spec)
-            .unwrap_or_default()
-            .restore_kinds(&mut figures);
 
-        let mut resolved = Vec::new();
-        for text in spec.assertions() {
-            match (RelativeAssertion::parse(text), self) {
-                (Some(_), TestBaseline::First | TestBaseline::New) => {}
-                (Some(limit), _) if figures.0.contains_key(limit.name()) => {
-                    resolved.push(limit.resolve(figures.0[limit.name()]));
-                }
-                // Pairing has ruled out a missing figure. Planning would reject such a limit.
-                _ => resolved.push(text.clone()),
+        let limits = spec.assert.get_or_insert_default();
+        if !matches!(self, TestBaseline::Earlier { .. }) {
+            limits.retain(|limit| !limit.needs_baseline());
+        }
+        for limit in limits.iter_mut().filter(|limit| limit.needs_baseline()) {
+            // Pairing has ruled out a missing figure. Planning would reject such a limit.
+            if let Some(figure) = earlier.and_then(|run| run.figures.get(limit.name())) {
+                limit.set_baseline(figure);
             }
         }
-        spec.assert = (!resolved.is_empty()).then_some(resolved);
+        spec.assert.take_if(|limits| limits.is_empty());
     }
 }
 
-/// Iterates over the limits of `spec` that refer to a baseline.
-fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = RelativeAssertion> {
-    let texts = spec.assertions().iter();
-    texts.filter_map(|text| RelativeAssertion::parse(text))
+/// Iterates over the limits of `spec` that need a baseline.
+fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = &Assertion> {
+    let limits = spec.assertions().iter();
+    limits.filter(|limit| limit.needs_baseline())
 }
 
 /// Returns a warning if `test` is new, and has therefore run without some of its limits.
@@ -361,7 +356,7 @@ pub(super) fn unchecked_limits(test: &TestCase) -> Option<&'static str> {
 pub fn verify_relative_limits(spec: &RunSpec) -> Result<(), UsageError> {
     for limit in relative_limits(spec) {
         limit
-            .verify(&catalog(spec)?)
+            .verify_metric(&catalog(spec)?)
             .map_err(|error| UsageError::invalid(Key::Assert, error))?;
     }
     Ok(())

@@ -13,6 +13,7 @@ use swelkie_protocol::text::{counted, list, quantity, three_digits};
 use swelkie_protocol::units::percent;
 
 use super::evidence::{acknowledged, is_lower, loses_more, most_reliable, refuses_more};
+use super::latency::{MAX, MEDIAN};
 use super::limits::meets_limits;
 use super::table::format_operations;
 use super::{
@@ -215,7 +216,7 @@ impl Writer<'_> {
         let mut claim = format!(
             "{} {verb} unbeaten on messages and {}",
             list(&names, MAX_UNBEATEN),
-            ranking.second_metric().noun()
+            ranking.second_metric().noun(ranking.source)
         );
         if reliable.len() < ranking.results.tests.len() {
             claim += " among the most reliable contenders";
@@ -272,7 +273,7 @@ impl Writer<'_> {
         }
         if let Some(latency) = measure(node, RankingMetric::MedianLatency, source) {
             let latency = RankingMetric::MedianLatency.format(latency.median);
-            costs.push(format!("a median latency of {latency}"));
+            costs.push(format!("a {} of {latency}", source.label(MEDIAN)));
         }
 
         let mut sentence = format!("{subject} {}", describe_reach(&[node]));
@@ -327,20 +328,20 @@ impl Writer<'_> {
                 }
                 _ if !are_close(leaders, metric, self.ranking.source) => {
                     if leaders.len() == nodes.len() {
-                        open.push(metric.noun());
+                        open.push(metric.noun(self.ranking.source));
                     } else {
                         doubts.push(format!(
                             "there are too few runs to tell which of {} leads in {}",
                             self.names(leaders),
-                            metric.noun()
+                            metric.noun(self.ranking.source)
                         ));
                     }
                 }
-                _ if leaders.len() == nodes.len() => tied.push(metric.noun()),
+                _ if leaders.len() == nodes.len() => tied.push(metric.noun(self.ranking.source)),
                 _ => clauses.push(format!(
                     "{} share the lead in {}",
                     self.names(leaders),
-                    metric.noun()
+                    metric.noun(self.ranking.source)
                 )),
             }
         }
@@ -380,7 +381,7 @@ impl Writer<'_> {
 
     /// Says that `node` is the best by `metric`, as the predicate of a sentence.
     fn describe_best(&self, node: &TestResults, metric: RankingMetric) -> Option<String> {
-        let noun = metric.noun();
+        let noun = metric.noun(self.ranking.source);
         let value = metric.format(measure(node, metric, self.ranking.source)?.median);
         Some(match metric {
             RankingMetric::Messages => {
@@ -553,13 +554,13 @@ impl Writer<'_> {
 }
 
 impl RankingMetric {
-    fn noun(self) -> &'static str {
+    fn noun(self, source: LatencySource) -> String {
         match self {
-            RankingMetric::Messages => "messages",
-            RankingMetric::MedianLatency => "median latency",
-            RankingMetric::MaxLatency => "max latency",
-            RankingMetric::Bytes => "bytes",
-            RankingMetric::Lost => "number of lost values",
+            RankingMetric::Messages => "messages".to_owned(),
+            RankingMetric::MedianLatency => source.label(MEDIAN),
+            RankingMetric::MaxLatency => source.label(MAX),
+            RankingMetric::Bytes => "bytes".to_owned(),
+            RankingMetric::Lost => "number of lost values".to_owned(),
         }
     }
 }

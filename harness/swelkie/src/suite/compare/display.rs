@@ -16,7 +16,7 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::conclusion::Conclusion;
-use super::latency::LatencySource;
+use super::latency::{LatencySource, MEDIAN};
 use super::limits::meets_limits;
 use super::table::Medium;
 use super::{
@@ -207,7 +207,7 @@ impl Ranking<'_> {
         if self.has_losses() {
             tradeoffs.push(Tradeoff {
                 title: "Reliability against cost",
-                axes: [self.cost_unit(), "% of values that reached all nodes"],
+                axes: [self.cost_unit(), "% of values that reached all nodes"].map(str::to_owned),
                 contenders: self.contenders(RankingMetric::Lost, |node| {
                     Some(reach_with_range(node)?.map(|share| share * 100.0))
                 }),
@@ -219,7 +219,10 @@ impl Ranking<'_> {
             } else {
                 "Latency against cost, for the values that reached all nodes"
             },
-            axes: [self.cost_unit(), "median latency in ms"],
+            axes: [
+                self.cost_unit().to_owned(),
+                format!("{} in ms", self.source.label(MEDIAN)),
+            ],
             contenders: self.contenders(RankingMetric::MedianLatency, |node| {
                 measure(node, RankingMetric::MedianLatency, self.source).map(Spread::to_array)
             }),

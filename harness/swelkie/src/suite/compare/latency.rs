@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::Metric;
+use swelkie_checkers::catalog::{STABLE_LATENCY, TIME_TO_ALL, TIME_TO_REPLY};
 use swelkie_checkers::set::ARRIVED_LATENCY;
 use swelkie_checkers::set_full::Resolution;
 use swelkie_protocol::Priority;
@@ -68,6 +69,16 @@ impl LatencySource {
         } else {
             LatencySource::Messages
         }
+    }
+
+    /// Returns the words for a `quantile` of the latency, such as `median time to all nodes`.
+    pub(super) fn label(self, quantile: &str) -> String {
+        let metric = match self {
+            LatencySource::Reads => STABLE_LATENCY,
+            LatencySource::Messages => TIME_TO_ALL,
+            LatencySource::Operations => TIME_TO_REPLY,
+        };
+        metric.label_of(quantile).unwrap_or_default()
     }
 
     /// Returns the reason for each latency of `node` that this source did not measure.

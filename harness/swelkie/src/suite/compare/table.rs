@@ -8,7 +8,7 @@ use swelkie_protocol::units::percent;
 use swelkie_report::summary::safe;
 
 use super::display::MAX_NAMED;
-use super::latency::{LatencySource, MEDIAN, Obstacle};
+use super::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::limits::{format_worst, limited_metrics, meets_limits};
 use super::{
     ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
@@ -77,20 +77,22 @@ impl Figure {
     }
 
     /// Returns the title of the column, in two lines.
-    fn title(self) -> String {
+    fn title(self, source: LatencySource) -> String {
         let title = match self {
             Figure::Limit(index) => return format!("worst,\nlimit {}", index + 1),
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
             Figure::MessagesPerValue => "messages\nper value",
-            Figure::Metric(RankingMetric::MedianLatency) => "median\nlatency",
-            Figure::Metric(RankingMetric::MaxLatency) => "max\nlatency",
+            Figure::Metric(RankingMetric::MedianLatency) => {
+                return two_lines(&source.label(MEDIAN));
+            }
+            Figure::Metric(RankingMetric::MaxLatency) => return two_lines(&source.label(MAX)),
             Figure::Priority(Priority::Urgent) => "median,\nurgent",
             Figure::Priority(Priority::Normal) => "median,\nnormal",
             Figure::Priority(Priority::Bulk) => "median,\nbulk",
             Figure::Metric(RankingMetric::Bytes) => "bytes\nper op",
             Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
             Figure::Successes => "ok\nops",
-            Figure::OperationLatency => "op\nlatency",
+            Figure::OperationLatency => return two_lines(&LatencySource::Operations.label(MEDIAN)),
         };
         title.to_owned()
     }
@@ -178,7 +180,7 @@ impl Ranking<'_> {
         let mut shared = Vec::new();
         for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
             let cell = figure.cell(&self.results.tests[0], Medium::Terminal, self.source);
-            let title = figure.title().replace('\n', " ");
+            let title = figure.title(self.source).replace('\n', " ");
             shared.extend(cell.map(|cell| format!("{title} {cell}")));
         }
         if !shared.is_empty() {
@@ -242,7 +244,10 @@ impl Ranking<'_> {
             RankingKind::Comparison => &["\ncontender", "\nresult"],
             RankingKind::Survey => &["\ncontender", "\ngood for", "\ntolerates"],
         };
-        let titles: Vec<String> = figures.iter().map(|figure| figure.title()).collect();
+        let titles: Vec<String> = figures
+            .iter()
+            .map(|figure| figure.title(self.source))
+            .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(labels, &titles, &rows);
         // Add 1 to each index, because the table has the titles in its first row.
@@ -269,9 +274,6 @@ impl Ranking<'_> {
         }
         if figures.contains(&Figure::Successes) {
             table.note("ok ops: the client operations that succeeded in a run");
-        }
-        if figures.contains(&Figure::OperationLatency) {
-            table.note("op latency: the median time from a request to its successful reply");
         }
         if figures.contains(&Figure::Reach) && self.has_losses() {
             table.note(
@@ -301,9 +303,9 @@ impl Ranking<'_> {
             .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))
         {
             table.note(match self.source {
-                LatencySource::Reads => "latency: the time from a broadcast until every read returns the value; lost values are left out",
-                LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
-                LatencySource::Operations => "latency: the time from a request to its successful reply",
+                LatencySource::Reads => "stable latency: the time for which reads still lacked a value; lost values are left out",
+                LatencySource::Messages => "time to all nodes: until messages had delivered a value everywhere; lost values are left out",
+                LatencySource::Operations => "time to reply: from a request to its successful reply",
             });
         }
         let mut sources = nodes
@@ -363,6 +365,14 @@ impl Ranking<'_> {
                 "to measure latencies by the clients' reads instead, raise {flag}"
             ));
         }
+    }
+}
+
+/// Breaks `title` after its second word.
+fn two_lines(title: &str) -> String {
+    match title.match_indices(' ').nth(1) {
+        Some((index, _)) => format!("{}\n{}", &title[..index], &title[index + 1..]),
+        None => format!("\n{title}"),
     }
 }
 

@@ -1,22 +1,32 @@
-//! The set of valid metric names, used to reject a mistyped name before a run starts.
+//! The catalog of metrics. [`describe`] says what a metric is, and a [`MetricCatalog`] lists the
+//! metrics that a workload has, so that a mistyped name is rejected before a run starts.
 //!
-//! An entry is a dotted name. A `*` segment matches any one segment, for parts that are only known
-//! at run time, such as the error kind in `ops.read.fail.*`.
+//! Both use patterns of dotted names. A `*` matches any text within one segment, and a first or
+//! last segment `**` matches one or more segments.
+
+mod descriptions;
 
 use swelkie_protocol::text::closest;
 
 use crate::metrics::{Metric, Metrics};
 
+pub use descriptions::{
+    Description, Direction, STABLE_LATENCY, Source, TIME_TO_ALL, TIME_TO_REPLY, describe,
+    is_key_metric, label,
+};
+
 /// The suffix of the median of a distribution.
 pub const MEDIAN: &str = "p50";
 
-/// The type of a metric: the variant of [`Metric`] without its value.
+/// The unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricKind {
     /// A number of events or items.
     Count,
     /// A ratio or rate.
     Number,
+    /// A fraction from 0 to 1, which is stored as a [`Metric::Number`].
+    Share,
     /// A length of time.
     Duration,
 }
@@ -31,55 +41,40 @@ impl From<Metric> for MetricKind {
     }
 }
 
-/// The names and kinds of all metrics that a run can produce.
+/// The names of all metrics that a run can produce.
 #[derive(Clone, Debug, Default)]
 pub struct MetricCatalog {
-    entries: Vec<(String, MetricKind)>,
+    patterns: Vec<String>,
 }
 
 impl MetricCatalog {
-    /// Adds a name, or a pattern in which some segments are `*`.
-    pub fn add(&mut self, kind: MetricKind, pattern: impl Into<String>) {
-        self.entries.push((pattern.into(), kind));
+    /// Adds a name, or a pattern for parts that are only known at run time.
+    pub fn add(&mut self, pattern: impl Into<String>) {
+        self.patterns.push(pattern.into());
     }
 
     /// Adds `<prefix>.<name>` for each of `names`.
-    pub fn add_all(&mut self, kind: MetricKind, prefix: &str, names: &[&str]) {
+    pub fn add_all(&mut self, prefix: &str, names: &[&str]) {
         for name in names {
-            self.add(kind, format!("{prefix}.{name}"));
+            self.add(format!("{prefix}.{name}"));
         }
     }
 
     /// Adds the names that [`Metrics::quantiles`] sets for `name`.
-    pub(crate) fn add_quantiles(&mut self, name: &str) {
-        self.add_all(MetricKind::Duration, name, &Metrics::QUANTILES);
+    pub fn add_quantiles(&mut self, name: &str) {
+        self.add_all(name, &Metrics::QUANTILES);
     }
 
-    /// Returns the kind of the metric called `name`, or `None` if no entry matches.
+    /// Returns the unit of the metric called `name`, or `None` if a run cannot produce it.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<MetricKind> {
-        self.entries
-            .iter()
-            .find(|(pattern, _)| matches(pattern, name))
-            .map(|&(_, kind)| kind)
-    }
-
-    /// Converts deserialized metrics to their cataloged kinds, which JSON does not preserve.
-    pub fn restore_kinds(&self, metrics: &mut Metrics) {
-        for (name, metric) in &mut metrics.0 {
-            match self.find(name) {
-                Some(MetricKind::Duration) => {
-                    *metric = Metric::Duration((metric.as_f64() * 1e6).round() as u64);
-                }
-                Some(MetricKind::Number) => *metric = Metric::Number(metric.as_f64()),
-                Some(MetricKind::Count) | None => {}
-            }
-        }
+        let is_listed = self.names().any(|pattern| matches(pattern, name));
+        is_listed.then(|| describe(name).kind)
     }
 
     /// Returns all names and patterns, in insertion order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(|(pattern, _)| pattern.as_str())
+        self.patterns.iter().map(String::as_str)
     }
 
     /// Returns the statistics that are measured for `distribution`, such as `p50` and `max`.
@@ -98,19 +93,32 @@ impl MetricCatalog {
     }
 }
 
-/// Returns `true` if `name` has the segments of `pattern`, where `*` matches any that is not empty.
+/// Returns `true` if `name` matches `pattern`.
 fn matches(pattern: &str, name: &str) -> bool {
-    let mut segments = name.split('.');
-    for expected in pattern.split('.') {
-        let Some(actual) = segments.next() else {
-            return false;
-        };
-        let is_wildcard_match = expected == "*" && !actual.is_empty();
-        if expected != actual && !is_wildcard_match {
-            return false;
-        }
+    if let Some(end) = pattern.strip_prefix("**.") {
+        return segments_match(end.rsplit('.'), name.rsplit('.'), true);
     }
-    segments.next().is_none()
+    match pattern.strip_suffix(".**") {
+        Some(start) => segments_match(start.split('.'), name.split('.'), true),
+        None => segments_match(pattern.split('.'), name.split('.'), false),
+    }
+}
+
+/// Returns `true` if the `segments` start with matches for the `patterns`, and have further ones
+/// exactly if `has_more` is set.
+fn segments_match<'a>(
+    mut patterns: impl Iterator<Item = &'a str>,
+    mut segments: impl Iterator<Item = &'a str>,
+    has_more: bool,
+) -> bool {
+    let is_match = |pattern: &str, segment: &str| match pattern.split_once('*') {
+        Some((start, end)) => {
+            !segment.is_empty() && segment.starts_with(start) && segment.ends_with(end)
+        }
+        None => pattern == segment,
+    };
+    patterns.all(|pattern| segments.next().is_some_and(|next| is_match(pattern, next)))
+        && segments.next().is_some() == has_more
 }
 
 fn is_statistic(segment: &str) -> bool {
@@ -150,7 +158,7 @@ mod tests {
     #[test]
     fn matches_wildcards_and_suggests_names() {
         let mut catalog = MetricCatalog::default();
-        catalog.add(MetricKind::Count, "ops.read.fail.*");
+        catalog.add("ops.read.fail.*");
         catalog.add_quantiles("broadcast.stable-latency");
         assert_eq!(
             catalog.find("ops.read.fail.timeout"),
