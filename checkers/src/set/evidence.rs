@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use itertools::Itertools as _;
 use swelkie_protocol::text::{list, short};
 
-use super::ACKNOWLEDGED_LOST;
 use super::findings::{SetFindings, Sighting};
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
 use super::scan::Vanished;
+use super::{ACKNOWLEDGED_LOST, LOST_COUNT};
 use crate::history::{History, MAX_EXAMPLES, Operation, Value};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CauseKind};
@@ -175,6 +175,9 @@ impl EvidenceWriter<'_> {
             let name = format!("{}.{ACKNOWLEDGED_LOST}", self.rules.prefix);
             verdict.metrics.count(name, count);
         }
+        let name = format!("{}.{LOST_COUNT}", self.rules.prefix);
+        verdict.metrics.count(name, found.lost.count);
+
         self.add(&mut verdict, Lost, found.lost, Self::lost);
         self.add(&mut verdict, Partial, found.partial, Self::partial);
         self.add(&mut verdict, Vanished, found.vanished, Self::vanished);

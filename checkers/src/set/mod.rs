@@ -78,6 +78,9 @@ pub use rules::{Duplicates, Rules};
 /// node has a final read.
 pub const ACKNOWLEDGED_LOST: &str = "acknowledged-lost-count";
 
+/// The metric for the values that the verdict reports as lost.
+const LOST_COUNT: &str = "lost-count";
+
 /// The metric for the distribution of the stable latencies of the values that reached all nodes. It
 /// is set only if some other value did not reach all nodes.
 pub const ARRIVED_LATENCY: &str = "arrived-latency";
@@ -185,8 +188,7 @@ pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
         catalog.add(rules.anomaly_metric(kind));
     }
     catalog.add(rules.anomaly_metric(&AnomalyKind::StaleRead));
-    let acknowledged_lost = format!("{}.{ACKNOWLEDGED_LOST}", rules.prefix);
-    catalog.add(acknowledged_lost);
+    catalog.add_all(rules.prefix, &[ACKNOWLEDGED_LOST, LOST_COUNT]);
     set_full::register_metrics(catalog, rules.prefix);
 }
 

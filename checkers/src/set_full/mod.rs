@@ -29,10 +29,11 @@
 //! than once. Like Maelstrom, `maelstrom.valid` ignores them.
 //!
 //! The metrics, under `<prefix>`, are `attempt-count`, `acknowledged-count`, `stable-count`,
-//! `lost-count`, `never-read-count`, `stale-count`, `duplicated-count`, `stable-latency.*`,
-//! `lost-latency.*` and `maelstrom.valid` (1 if valid, 0 if invalid, unset if unknown). If values
-//! have classes, there is also `stable-latency.<class>.*`. For a value with a restricted audience,
-//! only the reads of that audience count.
+//! `never-read-count`, `stale-count`, `duplicated-count`, `stable-latency.*`, `lost-latency.*` and
+//! `maelstrom.valid` (1 if valid, 0 if invalid, unset if unknown). The lost values have no metric
+//! here, because `lost-count` is the count in Swelkie's own verdict. If values have classes, there
+//! is also `stable-latency.<class>.*`. For a value with a restricted audience, only the reads of
+//! that audience count.
 //!
 //! A value that one node never receives can still be stable, with a latency that lasts until that
 //! node's last read. Such values distort the stable latencies. If the last read of a checked node
@@ -60,11 +61,10 @@ pub use resolution::{Resolution, workload_of_latency};
 
 const MILLISECOND: Nanos = 1_000_000;
 
-const COUNTS: [&str; 7] = [
+const COUNTS: [&str; 6] = [
     "attempt-count",
     "acknowledged-count",
     "stable-count",
-    "lost-count",
     "never-read-count",
     "stale-count",
     "duplicated-count",
@@ -412,7 +412,6 @@ impl SetFull {
             self.attempt_count,
             self.acknowledged_count,
             self.stable_count,
-            self.lost_count,
             self.never_read_count,
             self.stale_count,
             self.duplicated_count,

@@ -122,3 +122,18 @@ fn outage_is_not_measured_if_faults_always_touch_a_majority() {
     assert_eq!(report.metrics.get("time.longest-outage"), None);
     assert_eq!(report.validity, Validity::Unknown);
 }
+
+#[test]
+fn lost_count_is_that_of_the_verdict() {
+    let keys = "workload = 'broadcast'\nbuiltin = 'sample:fanout=4'\nnode-count = 10\n\
+                topology = 'total'\nrate = 100\ntime-limit = 5";
+    let report = simulate(keys, "broadcast.lost-count == 0");
+    let lost = report.anomalies.iter().filter(|each| each.kind == "lost");
+    let count: u64 = lost.map(|each| each.count()).sum();
+    assert_eq!(report.metrics.count_of("broadcast.lost-count"), count);
+
+    // Maelstrom's rule finds fewer, because it pools the reads of all nodes.
+    let unstable = report.metrics.count_of("broadcast.attempt-count")
+        - report.metrics.count_of("broadcast.stable-count");
+    assert!(unstable < count, "{unstable} of {count}");
+}

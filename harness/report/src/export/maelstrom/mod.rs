@@ -249,13 +249,19 @@ fn with_counts(mut map: Map, report: &Report, names: &[&str]) -> Map {
     map
 }
 
+/// Returns the number of values that Maelstrom would call lost: those that are neither stable nor
+/// unread. Swelkie's own `lost-count` also has the values that only some nodes lack.
+fn lost_by_maelstroms_rule(report: &Report) -> Option<u64> {
+    let count = |name| workload_metric(report, name);
+    let others = count("stable-count")? + count("never-read-count")?;
+    count("attempt-count")?.checked_sub(others)
+}
+
 /// Adds the results of Jepsen's `set-full` checker.
 fn with_set_results(mut map: Map, report: &Report) -> Map {
-    map = with_counts(
-        map,
-        report,
-        &["duplicated", "lost", "stable", "stale", "never-read"],
-    );
+    map = with_counts(map, report, &["duplicated"]);
+    map = map.with_some(":lost-count", lost_by_maelstroms_rule(report));
+    map = with_counts(map, report, &["stable", "stale", "never-read"]);
     for kind in ["stable", "lost"] {
         let mut quantiles = Map::default();
         for (key, name) in QUANTILES {
