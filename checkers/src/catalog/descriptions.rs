@@ -77,6 +77,7 @@ const DESCRIPTIONS: &[Description] = &[
     cost("net.servers.bytes-per-op", MetricKind::Number).label("bytes per operation"),
     cost("net.servers.*", MetricKind::Count),
     cost("net.all.*", MetricKind::Count),
+    cost("net.busiest-node.*", MetricKind::Count),
     part("net.dropped.*"),
     // The spread of values. The longer names are those of one priority.
     STABLE_LATENCY,

@@ -60,6 +60,7 @@ fn add_network_metrics(catalog: &mut MetricCatalog) {
     }
     catalog.add(MESSAGES_PER_OPERATION);
     catalog.add(BYTES_PER_OPERATION);
+    catalog.add_all("net.busiest-node", &["msgs", "bytes"]);
     let counts = ["all.msgs", "duplicates", "in-flight-at-end", "dropped"];
     catalog.add_all("net", &counts);
     catalog.add_all("net.dropped", &DropReason::ALL.map(DropReason::as_str));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Metric, Metrics, Phase};
-use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
+use swelkie_engine::{EndReason, FaultRecord, FinishedRun, Volume};
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::progress::{majorities, no_progress};
@@ -22,6 +22,7 @@ const SILENCE: Duration = Duration::from_millis(1500);
 /// Sets the metrics of the network, of the phases of the run, and of the nodes.
 pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
     set_message_counts(run, metrics);
+    set_busiest_node(run, metrics);
     set_messages_per_operation(run, metrics);
     set_rate(run, metrics);
     set_times(run, metrics);
@@ -68,6 +69,23 @@ fn set_message_counts(run: &FinishedRun, metrics: &mut Metrics) {
             Metric::Count(count),
         );
     }
+}
+
+/// Sets the most messages, and the most bytes, that any node sent to other nodes and to services.
+fn set_busiest_node(run: &FinishedRun, metrics: &mut Metrics) {
+    let mut sent = vec![Volume::default(); run.nodes.len()];
+    for (src, _, link) in run.traffic.links() {
+        // The endpoints of services follow those of the nodes.
+        if let Some(total) = sent.get_mut(src.index()) {
+            total.messages += link.messages;
+            total.bytes += link.bytes;
+        }
+    }
+
+    let messages = sent.iter().map(|total| total.messages).max().unwrap_or(0);
+    let bytes = sent.iter().map(|total| total.bytes).max().unwrap_or(0);
+    metrics.set("net.busiest-node.msgs", Metric::Count(messages));
+    metrics.set("net.busiest-node.bytes", Metric::Count(bytes));
 }
 
 /// Returns `true` if the run got to the end of its recovery phase.

@@ -1,6 +1,6 @@
 //! Selects and formats the metrics that the summary of a run shows. `results.json` has all metrics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -288,6 +288,7 @@ fn add_network(facts: &mut Vec<SummaryLine>, report: &Report) {
         let _ = write!(text, "; {ratio}");
     }
     facts.push(("network", text));
+    facts.extend(busiest_node(report).map(|text| ("busiest node", text)));
 
     let dropped = largest_first(metrics, "net.dropped.");
     if !dropped.is_empty() {
@@ -298,6 +299,32 @@ fn add_network(facts: &mut Vec<SummaryLine>, report: &Report) {
     if duplicates > 0 {
         facts.push(("duplicated", counted(duplicates, "message", "messages")));
     }
+}
+
+/// Names the node that sent the most messages, and the one that sent the most bytes if that is
+/// another. Returns `None` if no node sent any.
+fn busiest_node(report: &Report) -> Option<String> {
+    let nodes: BTreeSet<&String> = report.nodes().iter().collect();
+    let mut sent: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    for link in report.links.iter().filter(|link| nodes.contains(&link.src)) {
+        let (messages, bytes) = sent.entry(&link.src).or_default();
+        *messages += link.messages;
+        *bytes += link.bytes;
+    }
+
+    let (node, &(messages, bytes)) = sent.iter().max_by_key(|&(_, &totals)| totals)?;
+    let (other, &(_, most_bytes)) = sent.iter().max_by_key(|&(_, &(_, bytes))| bytes)?;
+    let messages = counted(messages, "message", "messages");
+    let mut text = format!("{} sent {messages} ({} bytes)", safe(node), grouped(bytes));
+    if most_bytes > bytes {
+        let _ = write!(
+            text,
+            "; {} sent the most bytes ({})",
+            safe(other),
+            grouped(most_bytes)
+        );
+    }
+    Some(text)
 }
 
 /// Describes the messages between nodes per operation. Returns `None` if there were no such

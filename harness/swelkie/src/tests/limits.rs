@@ -137,3 +137,20 @@ fn lost_count_is_that_of_the_verdict() {
         - report.metrics.count_of("broadcast.stable-count");
     assert!(unstable < count, "{unstable} of {count}");
 }
+
+#[test]
+fn busiest_node_is_the_hub() {
+    let keys = "workload = 'broadcast'\nbuiltin = 'hub'\nnode-count = 9\ntime-limit = 2\nrate = 50";
+    let report = simulate(keys, "net.busiest-node.msgs < 10");
+    assert_eq!(report.validity, Validity::Invalid);
+
+    let from_hub = || report.links.iter().filter(|link| link.src == "n0");
+    let messages: u64 = from_hub().map(|link| link.messages).sum();
+    let bytes: u64 = from_hub().map(|link| link.bytes).sum();
+    assert_eq!(report.metrics.count_of("net.busiest-node.msgs"), messages);
+    assert_eq!(report.metrics.count_of("net.busiest-node.bytes"), bytes);
+
+    let summary = swelkie_report::summary::summary(&report, false);
+    let line = format!("busiest node  n0 sent {messages} messages");
+    assert!(summary.contains(&line), "{summary}");
+}
