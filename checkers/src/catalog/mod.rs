@@ -15,6 +15,10 @@ pub use descriptions::{
     is_key_metric, label,
 };
 
+/// The version of the rules by which runs are measured. Results record it, and those that lack it
+/// have version 0.
+pub const METRICS_VERSION: u32 = 1;
+
 /// The suffix of the median of a distribution.
 pub const MEDIAN: &str = "p50";
 

@@ -129,7 +129,7 @@ fn defaults_match_maelstrom() {
     assert_eq!(options.topology(), Some(Shape::Grid.into()));
     assert_eq!(options.nemesis_interval(), s(10));
     assert_eq!(options.recovery().timeout, s(10));
-    assert!(!options.recovery().fixed);
+    assert!(!options.recovery().is_fixed());
     assert_eq!(options.store(), Path::new("store"));
     assert!(options.nemesis().is_empty());
     assert!(options.availability.is_none() && options.rpc_timeout.is_none());
@@ -166,7 +166,7 @@ fn durations_accept_units_and_bare_numbers() {
     assert_eq!(accepted("--init-timeout 30").init_timeout(), s(30));
     assert_eq!(accepted("--rpc-timeout 250ms").rpc_timeout, Some(ms(250)));
     let recovery = accepted("--recovery 20s --recovery-fixed").recovery();
-    assert_eq!((recovery.timeout, recovery.fixed), (s(20), true));
+    assert_eq!((recovery.timeout, recovery.is_fixed()), (s(20), true));
     assert_eq!(accepted("--agreement 0").agreement, Some(Duration::ZERO));
 }
 

@@ -241,21 +241,27 @@ impl fmt::Display for Rate {
 pub struct Recovery {
     /// The time for which nodes that have not caught up are left alone.
     pub timeout: Duration,
-    /// `true` to wait for the whole timeout and then read once, as Maelstrom does.
-    pub fixed: bool,
-    /// The user's limits on times that the reads measure, if there are any.
-    pub limits: Option<MeasuredLimits>,
-    /// The longest of the user's limits on a stable latency, or zero if there is none.
-    pub stable_latency_limit: Duration,
+    /// The way in which the clients read.
+    pub kind: RecoveryKind,
 }
 
-/// The period after the main phase in which limits such as `time.recovery < 5s` can expire.
+/// The way in which the clients read while the nodes have not caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MeasuredLimits {
-    /// The time before which no limit expires.
-    pub earliest: Duration,
-    /// The time by which all limits have expired.
-    pub latest: Duration,
+pub enum RecoveryKind {
+    /// They read for a short time, and then leave the nodes alone.
+    Default,
+    /// They read often for up to the whole timeout, and only then leave the nodes alone.
+    Frequent,
+    /// They wait for the whole timeout and then read once, as Maelstrom does.
+    Fixed,
+}
+
+impl Recovery {
+    /// Returns `true` if the kind is [`RecoveryKind::Fixed`].
+    #[must_use]
+    pub fn is_fixed(self) -> bool {
+        self.kind == RecoveryKind::Fixed
+    }
 }
 
 /// The behavior of the network in the absence of scheduled faults.

@@ -144,8 +144,8 @@ pub use clients::{
     Hang, LastAnswer, LateConvergence, ProgressRecord, StuckMember, TimedOutRequest,
 };
 pub use config::{
-    Config, EngineOptions, Interface, JournalConfig, MeasuredLimits, NetworkConfig, NodeConfig,
-    Rate, Recovery,
+    Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
+    RecoveryKind,
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
 pub use heavy_traffic::{BusyLink, HeavyTraffic};

@@ -13,7 +13,7 @@ use swelkie_checkers::Verdict;
 use swelkie_engine::{
     Config, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
     JournalConfig, NetworkConfig, Observation, Output, ProcessId, ProcessInput, Rate, Recovery,
-    services,
+    RecoveryKind, services,
 };
 use swelkie_faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
@@ -145,9 +145,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         recovery: Recovery {
             // Keep the timeout short. Rounds of final reads would otherwise take most of the time.
             timeout: Duration::from_millis(200),
-            fixed: false,
-            limits: None,
-            stable_latency_limit: Duration::ZERO,
+            kind: RecoveryKind::Default,
         },
         agreement: Duration::ZERO,
         network: NetworkConfig {

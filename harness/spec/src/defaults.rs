@@ -5,11 +5,11 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
-use swelkie_checkers::assertion::{Assertion, Operand};
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
-use swelkie_checkers::set_full::workload_of_latency;
+use swelkie_checkers::catalog::Source;
 use swelkie_checkers::transactions::REPLICATED;
-use swelkie_engine::{EngineOptions, MeasuredLimits, Rate, Recovery};
+use swelkie_engine::{EngineOptions, Rate, Recovery, RecoveryKind};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
 use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_protocol::Seed;
@@ -327,64 +327,54 @@ impl RunSpec {
     /// Returns the settings of the recovery phase. Planning raises the timeout on a slow network.
     #[must_use]
     pub fn recovery(&self) -> Recovery {
-        // Always wait for the whole recovery time in a simulation without clients. No read can show
-        // when the nodes have converged, and virtual time is cheap.
-        let must_wait = self.sim() && !self.has_workload() && self.client.is_none();
         Recovery {
             timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
-            fixed: self.recovery_fixed == Some(true) || must_wait,
-            limits: self.limits_measured_by_reads(),
-            stable_latency_limit: self.stable_latency_limit(),
+            kind: self.recovery_kind(),
         }
     }
 
-    /// Returns the longest limit on a stable latency, or zero if there is none.
-    fn stable_latency_limit(&self) -> Duration {
-        let limits = self
-            .assertions()
-            .iter()
-            .filter(|assertion| workload_of_latency(assertion.name()).is_some())
-            .filter_map(|assertion| match assertion.limit()?.operand() {
-                Operand::Time(nanos) => Some(Duration::from_nanos(nanos as u64)),
-                Operand::Plain(_) | Operand::Percent(_) => None,
-            });
-        limits.max().unwrap_or_default()
-    }
-
-    /// Returns the limits on the metrics that the reads of the recovery phase measure.
-    fn limits_measured_by_reads(&self) -> Option<MeasuredLimits> {
-        let expiries: Vec<Duration> = self
-            .assertions()
-            .iter()
-            .flat_map(|assertion| self.expiries(assertion))
-            .collect();
-        Some(MeasuredLimits {
-            earliest: *expiries.iter().min()?,
-            latest: *expiries.iter().max()?,
-        })
-    }
-
-    /// Returns `true` if only the repeated reads of the recovery phase can check `assertion`.
-    #[must_use]
-    pub fn needs_repeated_reads(&self, assertion: &Assertion) -> bool {
-        !self.expiries(assertion).is_empty()
-    }
-
-    /// Returns the earliest and the latest time after the main phase at which the limit of
-    /// `assertion` can expire, or nothing if the reads of the recovery phase do not measure it.
-    fn expiries(&self, assertion: &Assertion) -> Vec<Duration> {
-        let Some(Operand::Time(nanos)) = assertion.limit().map(|limit| limit.operand()) else {
-            return Vec::new();
-        };
-        let limit = Duration::from_nanos(nanos as u64);
-        let name = assertion.name();
-        if matches!(name, "time.recovery" | "time.first-success") {
-            vec![limit]
-        } else if name.split('.').nth(1) == Some("lag") {
-            // A lag counts from a write, which can be anywhere in the main phase.
-            vec![limit.saturating_sub(self.time_limit()), limit]
+    /// Returns the kind of recovery. It depends on the metrics that have limits, but never on the
+    /// numbers in those limits, so that a limit cannot change the figure that it judges.
+    fn recovery_kind(&self) -> RecoveryKind {
+        // Always wait for the whole recovery time in a simulation without clients. No read can show
+        // when the nodes have converged, and virtual time is cheap.
+        let must_wait = self.sim() && !self.has_workload() && self.client.is_none();
+        if self.recovery_fixed == Some(true) || must_wait || self.limits_traffic() {
+            RecoveryKind::Fixed
+        } else if self.wants_frequent_reads() && self.has_final_reads() {
+            RecoveryKind::Frequent
         } else {
-            Vec::new()
+            RecoveryKind::Default
+        }
+    }
+
+    /// Returns `true` if a limit on messages needs a recovery of fixed length, as in Maelstrom.
+    ///
+    /// If the phase ended early, a node that gossips on a timer would send fewer messages, and could
+    /// meet the limit unfairly. Repeated reads can cost messages, but do not count as operations, so
+    /// they could make a node miss it unfairly. A limit that refers to a baseline does not count,
+    /// because its run has to be measured as the baseline was.
+    fn limits_traffic(&self) -> bool {
+        let mut limits = self.assertions().iter();
+        limits.any(|limit| limit.metric().source == Source::Traffic && !limit.is_relative())
+            && self.has_final_reads()
+    }
+
+    /// Returns `true` if the user has asked for a frequent recovery, or limits a time that it measures.
+    #[must_use]
+    pub fn wants_frequent_reads(&self) -> bool {
+        let mut limits = self.assertions().iter();
+        self.recovery_frequent == Some(true)
+            || limits.any(|limit| limit.metric().source == Source::Reads)
+    }
+
+    /// Sets the option for the kind of recovery that the limits imply, so that the kind remains if
+    /// the limits are removed.
+    pub fn make_recovery_explicit(&mut self) {
+        if self.limits_traffic() {
+            self.recovery_fixed = Some(true);
+        } else if self.recovery_kind() == RecoveryKind::Frequent {
+            self.recovery_frequent = Some(true);
         }
     }
 

@@ -279,21 +279,6 @@ pub enum UsageError {
     #[doc(hidden)]
     ProcessOnlyNode(&'static str),
 
-    /// A limit needs repeated reads, but the recovery phase reads only at its end.
-    #[error(
-        "cannot check `{limit}`\n\
-         note: this limit needs reads throughout the recovery\n\
-         note: this test has `{other}`, so it reads only at the end of the recovery\n\
-         help: check this limit in a test of its own, such as a run of `swelkie test`"
-    )]
-    #[doc(hidden)]
-    LimitNeedsReads {
-        /// The limit on a time that reads measure.
-        limit: String,
-        /// The limit on messages, or the option, that asks for a fixed recovery.
-        other: String,
-    },
-
     /// A limit is on a metric that is measured from the messages, which are not to be recorded.
     #[error(
         "the limit `{0}` needs the messages, which --no-messages does not record\n\
@@ -384,7 +369,6 @@ impl UsageError {
                 &[Key::Sim, Key::Bin, Key::Client]
             }
             Self::ProcessOnlyNode(_) | Self::NoNodeProgram(_) => &[Key::Sim, Key::Builtin],
-            Self::LimitNeedsReads { .. } => &[Key::Assert, Key::RecoveryFixed],
             Self::LimitNeedsMessages(_) => &[Key::Assert, Key::NoMessages],
             Self::TraceInSimulation => &[Key::Trace, Key::Sim],
             Self::TraceWithoutStore => &[Key::Trace, Key::NoStore],

@@ -418,6 +418,10 @@ options! {
     /// Wait for all of --recovery, then read once, as Maelstrom does; errors are retried
     RecoveryFixed("recovery-fixed") => recovery_fixed: bool = SWITCH;
 
+    /// Read about every 100 ms during --recovery, to measure when the nodes catch up. A limit on a
+    /// time that reads measure, such as time.recovery, turns this on
+    RecoveryFrequent("recovery-frequent") => recovery_frequent: bool = SWITCH;
+
     /// Finish the test even after a node has returned something impossible, instead of stopping
     /// early
     RunToEnd("run-to-end") => run_to_end: bool = SWITCH;

@@ -92,6 +92,11 @@ impl RunSpec {
                 (false, "--recovery-fixed reads only once")
             }
             Key::Agreement => (self.has_final_reads(), "the workload has no final reads"),
+            Key::RecoveryFrequent if self.recovery_frequent == Some(false) => return None,
+            Key::RecoveryFrequent if self.recovery().is_fixed() => {
+                (false, "--recovery-fixed reads only once")
+            }
+            Key::RecoveryFrequent => (self.has_final_reads(), "the workload has no final reads"),
             Key::Rate | Key::Concurrency | Key::ClientLatency => {
                 (self.has_operations(), "the run has no clients")
             }

@@ -23,7 +23,7 @@ pub struct TestChanges {
     pub paired_runs: u64,
     /// The number of completed runs for which the baseline has no counterpart.
     pub unpaired_runs: u64,
-    /// `true` if a limit on messages has fixed the length of the recovery on just one side.
+    /// `true` if the baseline had another kind of recovery.
     pub has_other_recovery: bool,
     /// The runs whose verdict has changed.
     pub verdicts: Vec<VerdictChange>,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::catalog::METRICS_VERSION;
 use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::set::{ACKNOWLEDGED_LOST, Whereabouts};
 use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, Validity};
@@ -111,6 +112,10 @@ pub struct Report {
     pub violations: Vec<ViolationReport>,
     /// Caveats about the verdict and the metrics.
     pub warnings: Vec<Warning>,
+    /// The [version](METRICS_VERSION) of the rules by which the run was measured.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub metrics_version: u32,
     /// The metrics, by name.
     pub metrics: Metrics,
     /// `true` if the run ended before its recovery period did, while nodes were still gossiping.
@@ -649,6 +654,7 @@ impl Report {
             assertions: Vec::new(),
             violations: Vec::new(),
             warnings: Vec::new(),
+            metrics_version: METRICS_VERSION,
             metrics: Metrics::default(),
             still_sending: false,
             last_gossip: LastGossip::default(),

@@ -127,6 +127,7 @@ fn help(key: Key) -> Help {
         Key::Recovery => Help::long(VERDICT).number("TIME"),
         Key::Agreement => Help::long(VERDICT).number("TIME"),
         Key::RecoveryFixed => Help::long(VERDICT),
+        Key::RecoveryFrequent => Help::long(VERDICT),
         Key::RunToEnd => Help::long(VERDICT),
         Key::Store => Help::long(OUTPUT).value("DIR"),
         Key::NoStore => Help::long(OUTPUT),

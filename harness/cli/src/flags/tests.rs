@@ -182,6 +182,7 @@ prop_compose! {
         (checker, model, store) in (maybe(path()), maybe(path()), maybe(path())),
         (checker_timeout, recovery, agreement) in (maybe(duration()), maybe(duration()), maybe(duration())),
         (strict, recovery_fixed, run_to_end, no_store, no_messages) in (switch(), switch(), switch(), switch(), switch()),
+        recovery_frequent in switch(),
         duplicates in maybe(select(vec![Duplicates::Allow, Duplicates::Forbid])),
         negative_balances in maybe(select(vec![NegativeBalances::Allow, NegativeBalances::Forbid])),
         consistency_models in list(select(vec![
@@ -195,7 +196,7 @@ prop_compose! {
         RunSpec {
             availability, assert, checker, model, store, checker_timeout, recovery, agreement, strict,
             recovery_fixed, no_store, no_messages, duplicates, negative_balances, consistency_models, trace,
-            queue_limit, line_limit, journal_limit, storm_limit, spawn_limit, run_to_end,
+            queue_limit, line_limit, journal_limit, storm_limit, spawn_limit, run_to_end, recovery_frequent,
             ..RunSpec::default()
         }
     }

@@ -64,7 +64,7 @@ impl Completion {
 
 fn expected_length(spec: &RunSpec) -> Duration {
     let recovery = spec.recovery();
-    if recovery.fixed || (spec.sim() && spec.workload_properties().converges()) {
+    if recovery.is_fixed() || (spec.sim() && spec.workload_properties().converges()) {
         spec.time_limit().saturating_add(recovery.timeout)
     } else {
         spec.time_limit()

@@ -229,7 +229,9 @@ fn explanation(stored: &Report, replayed: &Report) -> String {
     const UNRECORDED: &str =
         "Files that the program loads, and the build of Swelkie, are not recorded.";
 
-    let mut reasons: Vec<String> = replay::changed_inputs(&stored.run, &replayed.run)
+    let mut changes = replay::changed_rules(stored);
+    changes.extend(replay::changed_inputs(&stored.run, &replayed.run));
+    let mut reasons: Vec<String> = changes
         .iter()
         .map(|change| excerpt(change.to_string(), MAX_TEXT_LENGTH))
         .collect();

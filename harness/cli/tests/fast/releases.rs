@@ -177,6 +177,31 @@ fn baselines_still_judge_a_node() {
 }
 
 #[test]
+fn replay_is_identical_or_names_the_rule_that_has_changed() {
+    let mut explained = 0;
+    for project in projects() {
+        for (name, stored) in runs(&project) {
+            let spec = &stored["spec"];
+            if spec["sim"] != true || spec["builtin"].is_null() {
+                continue;
+            }
+
+            let replay = project.run(&format!("replay {name}"));
+            let may_differ = spec["maelstrom-timing"] == true || !spec["assert"].is_null();
+            let is_explained = replay
+                .stdout
+                .contains("an earlier Swelkie made the stored run");
+            assert!(
+                replay.status == 0 || (may_differ && is_explained),
+                "{name}: {replay}"
+            );
+            explained += usize::from(is_explained);
+        }
+    }
+    assert!(explained >= 2);
+}
+
+#[test]
 fn regression_tests_still_find_their_bugs() {
     for project in projects() {
         let shrunk = runs(&project)

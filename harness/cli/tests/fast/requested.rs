@@ -150,24 +150,37 @@ fn limit_also_replaces_that_of_a_test_added_to_a_challenge() {
 }
 
 #[test]
-fn limit_that_needs_reads_conflicts_with_a_fixed_recovery() {
+fn limits_choose_the_kind_of_recovery_and_the_run_records_it() {
     let project = Project::new();
-    for (workload, limit, status) in [
-        ("broadcast", "time.recovery<3s", 254),
-        ("broadcast", "time.first-success<3s", 254),
-        ("kafka", "kafka.lag.max<3s", 254),
-        ("broadcast", "broadcast.stable-latency.max<3s", 0),
-        ("lin-kv", "time.first-success<3s", 0),
+    let (fixed, frequent) = ("recovery-fixed", "recovery-frequent");
+    for (flags, expected) in [
+        ("--assert ops.count>0", None),
+        ("--assert time.recovery<3s", Some(frequent)),
+        ("--assert time.first-success<1h", Some(frequent)),
+        (
+            "--assert time.recovery<=baseline --baseline none",
+            Some(frequent),
+        ),
+        (
+            "--assert time.recovery<3s --assert net.servers.msgs<9999",
+            Some(fixed),
+        ),
+        ("--assert time.recovery<3s --recovery-fixed", Some(fixed)),
     ] {
-        for (flag, other) in [("--assert", "net.servers.msgs<9"), ("", "--recovery-fixed")] {
-            let run = project.run(&format!(
-                "test -w {workload} --bin cat --dry-run --assert {limit} {flag} {other}"
-            ));
-            assert_eq!(run.status, status, "{run}");
-            assert!(
-                status == 0 || (run.stderr.contains(limit) && run.stderr.contains(other)),
-                "{run}"
+        let run = project.run(&format!(
+            "test -w broadcast --builtin flood --sim --seed 1 --time-limit 3 --no-store --json {flags}"
+        ));
+        assert_eq!(run.status, 0, "{run}");
+
+        let results = run.json();
+        let command = results["run"]["command"].as_str().unwrap();
+        for kind in [fixed, frequent] {
+            assert_eq!(
+                results["spec"][kind] == true,
+                expected == Some(kind),
+                "{flags}"
             );
+            assert_eq!(command.contains(kind), expected == Some(kind), "{command}");
         }
     }
 }

@@ -13,17 +13,22 @@
 //!   --recovery 10   ▪▪▪ ▪ ▪   10 s   ▪
 //!   --recovery 45   ▪▪▪ ▪ ▪   10 s   ▪   10 s   ▪            25 s           ▪
 //! ```
+//!
+//! In a *frequent* recovery, the quick reads last for up to the recovery time, so that they measure
+//! when the nodes catch up. The silence still follows.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use crate::config::Recovery;
+use crate::config::RecoveryKind;
 
 pub(super) const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between quick reads.
 pub(super) const MAX_BACKOFF: Duration = Duration::from_millis(500);
+/// The maximum backoff between the quick reads of a frequent recovery.
+const FREQUENT_BACKOFF: Duration = Duration::from_millis(100);
 /// The time for which wrong reads are repeated quickly, unless a quarter of the recovery time is
 /// shorter.
 const QUICK_PERIOD: Duration = Duration::from_millis(2500);
@@ -42,13 +47,7 @@ pub(super) struct Timetable {
     /// The recovery time, counted from the start of the phase.
     period: Range<Time>,
     agreement: Duration,
-    /// The period in which the user's limits expire. It is empty if there are none.
-    limits: Range<Time>,
-    /// The moments at which the shortest and the longest of those limits expire.
-    expiries: [Time; 2],
-    /// The time by which every value has been known for as long as the limits on the stable latency
-    /// allow.
-    stable_by: Time,
+    kind: RecoveryKind,
     /// The wait before the next quick round.
     backoff: Duration,
     /// The total length of the pauses so far.
@@ -58,26 +57,12 @@ pub(super) struct Timetable {
 }
 
 impl Timetable {
-    /// Creates the timetable of a phase whose recovery time is `period`. The main phase of the run
-    /// ended at `end_of_load`.
-    pub(super) fn new(
-        period: Range<Time>,
-        agreement: Duration,
-        config: Recovery,
-        end_of_load: Time,
-    ) -> Timetable {
-        let limits = config.limits.map_or(Time::ZERO..Time::ZERO, |limits| {
-            end_of_load + limits.earliest..period.start + limits.latest
-        });
-        let expiries = config.limits.map_or([Time::ZERO; 2], |limits| {
-            [limits.earliest, limits.latest].map(|limit| end_of_load + limit)
-        });
+    /// Creates the timetable of a phase whose recovery time is `period`.
+    pub(super) fn new(period: Range<Time>, agreement: Duration, kind: RecoveryKind) -> Timetable {
         Timetable {
-            expiries,
-            stable_by: period.start + config.stable_latency_limit,
             period,
             agreement,
-            limits,
+            kind,
             backoff: INITIAL_BACKOFF,
             paused: Duration::ZERO,
             end_of_silence: None,
@@ -115,32 +100,21 @@ impl Timetable {
         (now < end).then(|| end.min(now + self.next_backoff(Duration::MAX)))
     }
 
-    /// Returns the start of the next round after a `round` in which the nodes had not caught up, or
-    /// `None` if they have had their whole silence.
-    pub(super) fn after_wrong_round(&mut self, round: Range<Time>) -> Option<Time> {
+    /// Returns the start of the next round after one in which the nodes had not caught up, or `None`
+    /// if they have had their whole silence.
+    pub(super) fn after_wrong_round(&mut self, now: Time) -> Option<Time> {
         if self.end_of_silence.is_some() {
             return None;
         }
-        let now = round.end;
-        let mut soon = now + self.next_backoff(MAX_BACKOFF);
 
-        // Start a round just before a limit expires. Nodes that catch up between two rounds could
-        // otherwise miss a limit that they have met. The margin lets that round complete in time.
-        let margin = now.since(round.start) * 2 + INITIAL_BACKOFF;
-        for expiry in self.expiries {
-            if now + margin < expiry {
-                soon = soon.min(now + (expiry.since(now) - margin));
+        let (max_backoff, quick_period) = match self.kind {
+            RecoveryKind::Frequent => (FREQUENT_BACKOFF, self.recovery_time()),
+            RecoveryKind::Default | RecoveryKind::Fixed => {
+                (MAX_BACKOFF, QUICK_PERIOD.min(self.recovery_time() / 4))
             }
-        }
-
-        if soon < self.period.start + QUICK_PERIOD.min(self.recovery_time() / 4) {
-            return Some(soon);
-        }
-
-        // A stable latency ends at the last read that lacks a value, so a pause would hide the rest
-        // of it. Read until a value that is still missing exceeds the limit, even if that takes
-        // longer than the recovery time.
-        if round.start < self.stable_by {
+        };
+        let soon = now + self.next_backoff(max_backoff);
+        if soon < self.period.start + quick_period {
             return Some(soon);
         }
 
@@ -149,14 +123,6 @@ impl Timetable {
         let mut pause = MIN_PAUSE.max(self.paused);
         if remaining / 2 < pause {
             pause = remaining;
-        }
-
-        // Postpone the pause if a limit could expire before the next results. A node that meets the
-        // limit would otherwise appear to miss it. Do so only during the recovery time, so that a
-        // generous limit does not put off the silence that an idle node needs.
-        let next_results = now + pause + now.since(round.start);
-        if next_results >= self.limits.start && now < self.limits.end.min(self.deadline()) {
-            return Some(soon);
         }
 
         self.paused += pause;
@@ -184,42 +150,44 @@ impl Timetable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::MeasuredLimits;
 
-    /// Returns the pauses in seconds of nodes that never catch up.
-    fn pauses(recovery: u64, limit: Option<u64>) -> Vec<u64> {
+    /// Returns the waits between the rounds of nodes that never catch up.
+    fn waits(recovery: u64, kind: RecoveryKind) -> Vec<Duration> {
         let period = Time::ZERO..Time::ZERO + Duration::from_secs(recovery);
-        let limits = limit.map(Duration::from_secs).map(|limit| MeasuredLimits {
-            earliest: limit,
-            latest: limit,
-        });
-        let config = Recovery {
-            timeout: Duration::from_secs(recovery),
-            fixed: false,
-            limits,
-            stable_latency_limit: Duration::ZERO,
-        };
-        let mut timetable = Timetable::new(period, Duration::MAX, config, Time::ZERO);
+        let mut timetable = Timetable::new(period, Duration::MAX, kind);
 
-        let mut pauses = Vec::new();
+        let mut waits = Vec::new();
         let mut now = Time::ZERO;
-        while let Some(next) = timetable.after_wrong_round(now..now) {
-            if next.since(now) > MAX_BACKOFF {
-                pauses.push(next.since(now).as_secs());
-            }
+        while let Some(next) = timetable.after_wrong_round(now) {
+            waits.push(next.since(now));
             now = next;
         }
-        pauses
+        waits
     }
 
     #[test]
-    fn pauses_grow_and_add_up_to_the_recovery_time_whatever_the_limit() {
-        for limit in [None, Some(1), Some(11), Some(60)] {
-            assert_eq!(pauses(2, limit), [2]);
-            assert_eq!(pauses(10, limit), [10]);
-            assert_eq!(pauses(19, limit), [19]);
-            assert_eq!(pauses(45, limit), [10, 10, 25]);
-            assert_eq!(pauses(100, limit), [10, 10, 20, 60]);
+    fn pauses_grow_and_add_up_to_the_recovery_time() {
+        for kind in [RecoveryKind::Default, RecoveryKind::Frequent] {
+            let pauses = |recovery| -> Vec<u64> {
+                let waits = waits(recovery, kind).into_iter();
+                let pauses = waits.filter(|&wait| wait > MAX_BACKOFF);
+                pauses.map(|pause| pause.as_secs()).collect()
+            };
+            assert_eq!(pauses(2), [2]);
+            assert_eq!(pauses(10), [10]);
+            assert_eq!(pauses(19), [19]);
+            assert_eq!(pauses(45), [10, 10, 25]);
+            assert_eq!(pauses(100), [10, 10, 20, 60]);
         }
+    }
+
+    #[test]
+    fn frequent_reads_last_for_the_recovery_time() {
+        let waits = waits(10, RecoveryKind::Frequent).into_iter();
+        let reading: Duration = waits.take_while(|&wait| wait <= FREQUENT_BACKOFF).sum();
+        assert!(
+            (9900..=10_000).contains(&reading.as_millis()),
+            "{reading:?}"
+        );
     }
 }

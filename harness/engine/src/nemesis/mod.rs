@@ -300,11 +300,6 @@ impl Nemesis {
         self.queue_successors(zero, None);
     }
 
-    /// Returns the end of the main phase.
-    pub(crate) fn time_limit(&self) -> Time {
-        self.time_limit
-    }
-
     /// Keeps triggers from firing at or after `time`, because the main phase ends early.
     pub(crate) fn stop_triggers_at(&mut self, time: Time) {
         self.trigger_limit = time;

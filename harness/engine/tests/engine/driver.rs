@@ -8,7 +8,7 @@ use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{
     Config, Directory, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
     JournalConfig, LoggedPanic, NetworkConfig, Observation, Output, ProcessId, ProcessInput,
-    ProcessKind, Rate, Recovery, ViolationKind, services,
+    ProcessKind, Rate, Recovery, RecoveryKind, ViolationKind, services,
 };
 use swelkie_faults::Participants;
 use swelkie_network::Latency;
@@ -103,9 +103,7 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
         rpc_timeout: Duration::from_secs(1),
         recovery: Recovery {
             timeout: Duration::from_secs(10),
-            fixed: false,
-            limits: None,
-            stable_latency_limit: Duration::ZERO,
+            kind: RecoveryKind::Default,
         },
         agreement: Duration::ZERO,
         network: NetworkConfig {

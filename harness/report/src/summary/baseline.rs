@@ -207,7 +207,7 @@ fn notes(changes: &Changes) -> Vec<String> {
         ),
         (
             tests().any(|test| test.has_other_recovery),
-            "only one side has a fixed limit on messages, so only that side ran with --recovery-fixed",
+            "the baseline had another kind of recovery, so the figures that this changes are not judged",
         ),
         (
             unpaired > 0,

@@ -460,7 +460,7 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let round_count = report.metrics.count_of("recovery.rounds");
     // Transactions have final reads too, but nothing requires those to agree.
     let is_checked = report.spec.workload_properties().final_state.is_some();
-    if round_count == 0 || !is_checked || report.spec.recovery().fixed {
+    if round_count == 0 || !is_checked || report.spec.recovery().is_fixed() {
         return;
     }
 

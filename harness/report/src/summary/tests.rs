@@ -53,6 +53,7 @@ pub(crate) fn valid() -> Report {
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
         workload_verdict: None,
+        metrics_version: swelkie_checkers::catalog::METRICS_VERSION,
         still_sending: false,
         route_doubt: None,
         values: swelkie_checkers::set::Whereabouts::default(),

@@ -408,7 +408,7 @@ fn may_be_late(cause: &Cause, report: &Report) -> bool {
         // Otherwise, the recovery can end early, without regard to the state that this checker
         // wants.
         if anomaly.from_checker {
-            return report.spec.recovery().fixed;
+            return report.spec.recovery().is_fixed();
         }
         // The recovery time is also the time that a majority gets to notice a fault, and that a
         // replica gets to catch up.

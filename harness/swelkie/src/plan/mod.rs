@@ -40,7 +40,6 @@ use self::timeouts::Timeouts;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
-pub(crate) use assertions::limits_traffic;
 pub(crate) use builtin::{describe_saturated_sample, ignored_options, ignores_topology};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, command_lines, passed_variables, user_commands};
@@ -105,7 +104,7 @@ impl Plan {
 
         let labels = labels::resolve(spec, &names)?;
         let workload = build_workload(spec, labels.clone())?;
-        let assertions = assertions::parse(spec, &*workload)?;
+        assertions::verify(spec, &*workload)?;
 
         let nodes = programs::nodes(spec, &names, harness)?;
         let adapters = programs::adapters(spec, &names, harness)?;
@@ -140,7 +139,7 @@ impl Plan {
             model: model_program(spec, harness)?,
             requirements: Requirements {
                 availability: spec.availability().to_vec(),
-                assertions,
+                assertions: spec.assertions().to_vec(),
                 strictness: if spec.strict() {
                     Strictness::All
                 } else {
@@ -292,14 +291,7 @@ impl Resolved {
 fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
     let mut explicit = spec.clone();
     explicit.builtin = builtin::resolve_node(spec, &harness.registry);
-
-    // If the run has a limit on messages, use a recovery phase of fixed length, as Maelstrom does.
-    // If the phase ended early, a node that gossips on a timer would send fewer messages, and could
-    // meet the limit unfairly. A fixed phase also avoids repeated final reads. Those cost messages
-    // but do not count as operations, so they could make a node miss the limit unfairly.
-    if spec.has_final_reads() && assertions::limits_traffic(spec) {
-        explicit.recovery_fixed = Some(true);
-    }
+    explicit.make_recovery_explicit();
     explicit
 }
 

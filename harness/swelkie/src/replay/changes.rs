@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use swelkie_store::report::{FileChange, HostInputs, RunInfo, VirtualTime};
+use swelkie_engine::RecoveryKind;
+use swelkie_store::report::{FileChange, HostInputs, Report, RunInfo, VirtualTime};
 
 /// An input that may explain why a replay differs. It is displayed as a clause, which is not escaped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +52,10 @@ pub enum ChangedInput {
     User(u32),
     /// The stored run had this version of Swelkie.
     Swelkie(String),
+    /// The stored run had Maelstrom's timing, from a Swelkie whose clients took other turns.
+    ClientTurns,
+    /// The stored run had a limit, from a Swelkie in which such a limit chose other times for reads.
+    RecoveryReads,
 }
 
 impl fmt::Display for ChangedInput {
@@ -84,6 +89,14 @@ impl fmt::Display for ChangedInput {
             Self::Kernel(release) => write!(f, "the stored run had Linux {release}"),
             Self::User(id) => write!(f, "the stored run had another user (ID {id})"),
             Self::Swelkie(version) => write!(f, "the stored run had Swelkie {version}"),
+            Self::ClientTurns => f.write_str(
+                "an earlier Swelkie made the stored run, and its clients took other turns under \
+                 --maelstrom-timing",
+            ),
+            Self::RecoveryReads => f.write_str(
+                "an earlier Swelkie made the stored run, and read at other times during the \
+                 recovery of a test with this limit",
+            ),
         }
     }
 }
@@ -108,6 +121,22 @@ pub fn changed_inputs(stored: &RunInfo, replayed: &RunInfo) -> Vec<ChangedInput>
     }
     if stored.swelkie != replayed.swelkie {
         changes.push(ChangedInput::Swelkie(stored.swelkie.clone()));
+    }
+    changes
+}
+
+/// Returns the changes in Swelkie itself that make a replay of the `stored` run differ.
+#[must_use]
+pub fn changed_rules(stored: &Report) -> Vec<ChangedInput> {
+    let mut changes = Vec::new();
+    if stored.metrics_version > 0 {
+        return changes;
+    }
+    if stored.spec.maelstrom_timing == Some(true) {
+        changes.push(ChangedInput::ClientTurns);
+    }
+    if stored.spec.recovery().kind == RecoveryKind::Frequent {
+        changes.push(ChangedInput::RecoveryReads);
     }
     changes
 }

@@ -22,7 +22,7 @@ use crate::harness::Harness;
 use crate::plan::{Nodes, Plan};
 use crate::stored::{stored_harness, stored_spec};
 
-pub use changes::{ChangedInput, changed_inputs};
+pub use changes::{ChangedInput, changed_inputs, changed_rules};
 pub use comparison::{Comparison, Difference, compare, cutoff};
 pub use execution::Execution;
 pub use input::{Delivery, RecordedInput, SentOutput, read_input};

@@ -36,8 +36,6 @@ fn stable_latency_counts_the_reads_of_the_recovery() {
         ("8s", "500ms", Validity::Invalid),
         // The clients would normally pause before this limit has expired.
         ("8s", "5s", Validity::Invalid),
-        // This limit is longer than the recovery time.
-        ("14s", "12s", Validity::Invalid),
         ("8s", "15s", Validity::Valid),
         ("100ms", "1s", Validity::Valid),
     ] {

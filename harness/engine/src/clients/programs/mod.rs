@@ -253,7 +253,7 @@ impl ClientPrograms {
     /// the nodes can converge first.
     pub(crate) fn schedule_final_phase(&mut self, now: Time) {
         let recovery = self.recovery;
-        let start = if recovery.fixed {
+        let start = if recovery.is_fixed() {
             now + recovery.timeout
         } else {
             now

@@ -155,18 +155,16 @@ impl Figure<'_> {
         let current = mean(shown.iter().filter_map(|(_, new)| *new));
         baseline.or(current)?;
 
-        // A count is cut short if the run ended while the nodes were still sending. It is then
-        // comparable only with a count that was cut short by the same rule.
-        let is_cut_short = describe(name).source == Source::Traffic
-            && self
-                .pairs
-                .iter()
-                .any(|pair| pair.old.still_sending || pair.new.still_sending);
+        let mut runs = self.pairs.iter().flat_map(|pair| [pair.old, &pair.new]);
+        let depends_on_recovery = runs.any(|run| run.depends_on_recovery(name));
+        let is_cut_short = depends_on_recovery && describe(name).source == Source::Traffic;
         let has_gaps = values
             .clone()
             .any(|(old, new)| old.is_some() != new.is_some());
         let trend = match baseline.zip(current) {
-            Some(_) if has_gaps || (is_cut_short && has_other_recovery) => Trend::NotComparable,
+            Some(_) if has_gaps || (depends_on_recovery && has_other_recovery) => {
+                Trend::NotComparable
+            }
             Some((old, new)) => self.trend(old, new),
             None => Trend::NotComparable,
         };

@@ -11,7 +11,6 @@ use swelkie_checkers::availability::Availability;
 use swelkie_protocol::text::short;
 use swelkie_spec::{Concurrency, Faults, Key, RunSpec, TopologyChoice};
 
-use crate::plan::limits_traffic;
 use crate::portable::portable_here;
 
 /// The options that may differ, besides those that only choose what is printed or kept.
@@ -31,6 +30,9 @@ const FREE: &[Key] = &[
     Key::CheckerTimeout,
     Key::RunToEnd,
     Key::NoMessages,
+    // Limits choose the kind of recovery. Another kind changes only some of the figures.
+    Key::RecoveryFixed,
+    Key::RecoveryFrequent,
     // Runs are paired by their seed.
     Key::Seed,
 ];
@@ -39,7 +41,7 @@ const FREE: &[Key] = &[
 pub(super) struct Conditions {
     old: Value,
     new: Value,
-    /// `true` if a limit on messages has fixed the length of the recovery on just one side.
+    /// `true` if the baseline had another kind of recovery.
     pub has_other_recovery: bool,
 }
 
@@ -53,14 +55,10 @@ pub(super) struct Difference {
 
 impl Conditions {
     pub(super) fn new(old: &RunSpec, new: &RunSpec) -> Conditions {
-        // A limit on messages implies `--recovery-fixed`, and limits may differ.
-        let is_implied = |spec: &RunSpec| spec.has_final_reads() && limits_traffic(spec);
-        let is_fixed = |spec: &RunSpec| spec.recovery().fixed || is_implied(spec);
-        let ignores_recovery = is_implied(old) || is_implied(new);
         Conditions {
-            old: normalize(old, ignores_recovery),
-            new: normalize(new, ignores_recovery),
-            has_other_recovery: is_fixed(old) != is_fixed(new),
+            old: normalize(old),
+            new: normalize(new),
+            has_other_recovery: old.recovery().kind != new.recovery().kind,
         }
     }
 
@@ -76,12 +74,11 @@ impl Conditions {
 }
 
 /// Returns the conditions of `spec` in a form that does not depend on how they were written.
-fn normalize(spec: &RunSpec, ignores_recovery: bool) -> Value {
+fn normalize(spec: &RunSpec) -> Value {
     let mut spec = portable_here(spec);
     for &key in FREE {
         spec.unset(key);
     }
-    spec.recovery_fixed.take_if(|_| ignores_recovery);
     // A required share of operations is a limit, but `majority` adds a fault.
     let has_majority = spec.availability().contains(&Availability::Majority);
     spec.availability = has_majority.then(|| vec![Availability::Majority]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::catalog::{Source, describe};
 use swelkie_checkers::{AnomalyKind, Metrics, Validity};
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
@@ -68,6 +69,15 @@ impl RunFigures {
     /// Returns the value of a metric. A duration is in milliseconds.
     pub(super) fn get(&self, name: &str) -> Option<f64> {
         Some(self.figures.get(name)?.as_f64())
+    }
+
+    /// Returns `true` if another kind of recovery would change the metric `name` of this run.
+    pub(super) fn depends_on_recovery(&self, name: &str) -> bool {
+        match describe(name).source {
+            Source::Reads => true,
+            Source::Traffic => self.still_sending,
+            Source::Paths | Source::Other => false,
+        }
     }
 
     /// Returns `true` if the nodes did their job, although they may have missed a limit.

@@ -68,7 +68,7 @@ pub enum TestBaseline {
     Earlier {
         /// The completed runs, sorted by seed and repetition.
         runs: Vec<RunFigures>,
-        /// `true` if a limit on messages has fixed the length of the recovery on just one side.
+        /// `true` if the baseline had another kind of recovery.
         has_other_recovery: bool,
     },
 }
@@ -132,6 +132,11 @@ enum Mismatch {
          help: the limit may be newer than the baseline; {REMAKE}"
     )]
     Figure { metric: String, seed: u64 },
+    #[error(
+        "the baseline had another kind of recovery, which changes {0}\n\
+         help: the limits and --recovery-fixed choose that kind; with the same ones, {REMAKE}"
+    )]
+    Recovery(String),
     #[error(transparent)]
     Plan(#[from] UsageError),
 }
@@ -268,6 +273,15 @@ impl EarlierTest {
             test.spec.keep.get_or_insert(Keep::Failed);
         }
         self.check_seeds(test, &known)?;
+        if conditions.has_other_recovery
+            && let Some(limit) = relative_limits(&test.spec).find(|limit| {
+                self.runs
+                    .iter()
+                    .any(|run| run.depends_on_recovery(limit.name()))
+            })
+        {
+            return Err(Mismatch::Recovery(limit.name().to_owned()));
+        }
 
         test.baseline = Some(TestBaseline::Earlier {
             runs: self.runs.clone(),
@@ -322,6 +336,7 @@ impl TestBaseline {
             TestBaseline::First | TestBaseline::New => None,
         };
 
+        spec.make_recovery_explicit();
         let limits = spec.assert.get_or_insert_default();
         if !matches!(self, TestBaseline::Earlier { .. }) {
             limits.retain(|limit| !limit.needs_baseline());
