@@ -118,6 +118,7 @@ mod numbering;
 pub mod queue;
 #[doc(hidden)]
 pub mod races;
+mod range;
 #[doc(hidden)]
 pub mod set;
 #[doc(hidden)]
@@ -139,6 +140,7 @@ pub use history::{History, Nanos, TieRule};
 pub use kinds::{AnomalyKind, CauseKind, CaveatKind};
 pub use metrics::{Metric, Metrics};
 pub use numbering::Numbering;
+pub use range::TimeRange;
 pub use verdict::{Anomaly, Validity, Verdict, Warning};
 
 // The further items that Swelkie's workloads, engine and reports need.

@@ -7,7 +7,7 @@
 //! These metrics exist under `ops` for all operations, and under `ops.<f>` for each function:
 //!
 //! - `count` (invocations), `ok`, `fail`, `info` and `pending`;
-//! - `latency.*`, from invocation to completion of `ok` operations;
+//! - `latency.*`, from invocation to completion of `ok` operations, and of stalled ones;
 //! - `fail.<cause>` and `info.<cause>`, such as `ops.read.fail.timeout`.
 //!
 //! `ops.rate` is the number of main-phase operations per second, from the first invocation to the
@@ -75,18 +75,22 @@ struct OperationStats<'a> {
     count: usize,
     /// The latency of each `ok` operation.
     latencies: Vec<Nanos>,
+    /// The time for which the client waited in each timeout that counts toward the latency.
+    waits: Vec<Nanos>,
     fail: Errors<'a>,
     info: Errors<'a>,
     pending: usize,
 }
 
 impl<'a> OperationStats<'a> {
-    fn add(&mut self, operation: &'a Operation) {
+    fn add(&mut self, operation: &'a Operation, is_stalled: bool) {
         self.count += 1;
+        let duration = operation.end_time().saturating_sub(operation.invoked);
+        if is_stalled {
+            self.waits.push(duration);
+        }
         match operation.outcome {
-            Outcome::Ok => self
-                .latencies
-                .push(operation.end_time().saturating_sub(operation.invoked)),
+            Outcome::Ok => self.latencies.push(duration),
             Outcome::Fail => self.fail.add(operation),
             Outcome::Info => self.info.add(operation),
             Outcome::Pending => self.pending += 1,
@@ -99,20 +103,38 @@ impl<'a> OperationStats<'a> {
         metrics.count(format!("{name}.pending"), self.pending);
         self.fail.write_metrics(&format!("{name}.fail"), metrics);
         self.info.write_metrics(&format!("{name}.info"), metrics);
-        metrics.quantiles(&format!("{name}.latency"), self.latencies);
+
+        // The reply to a request that timed out took at least as long as the client waited.
+        let lower = [self.latencies.as_slice(), &self.waits].concat();
+        let mut upper = self.latencies;
+        upper.resize(lower.len(), Nanos::MAX);
+        metrics.quantiles_between(&format!("{name}.latency"), lower, upper);
     }
 }
 
-/// Computes the `ops.*` metrics of a history.
+/// Computes the `ops.*` metrics of a history whose faults are unknown, so that no timeout counts
+/// toward the latencies.
 #[must_use]
 pub fn metrics(history: &History) -> Metrics {
+    metrics_with_stalls(history, |_| false)
+}
+
+/// Computes the `ops.*` metrics. `is_stall` says whether a timeout is the nodes' own doing.
+#[must_use]
+pub fn metrics_with_stalls(history: &History, is_stall: impl Fn(&Operation) -> bool) -> Metrics {
     let mut all = OperationStats::default();
     let mut by_function: BTreeMap<&str, OperationStats> = BTreeMap::new();
     let mut follow_ups: BTreeMap<&CauseKind, usize> = BTreeMap::new();
     for operation in &history.operations {
         if matches!(operation.phase, Phase::Main | Phase::Final) {
-            all.add(operation);
-            by_function.entry(operation.f).or_default().add(operation);
+            let is_stalled = operation.outcome != Outcome::Ok
+                && operation.cause_kind() == Some(&CauseKind::Timeout)
+                && is_stall(operation);
+            all.add(operation, is_stalled);
+            by_function
+                .entry(operation.f)
+                .or_default()
+                .add(operation, is_stalled);
             if let (Outcome::Ok, Some(cause)) = (operation.outcome, operation.cause_kind()) {
                 *follow_ups.entry(cause).or_default() += 1;
             }

@@ -259,6 +259,17 @@ pub struct StaleRead {
     pub was_acknowledged: bool,
 }
 
+/// The latency of one value of a set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Latency {
+    pub(crate) nanos: Nanos,
+    pub(crate) value: ValueId,
+    /// The time from which the latency counts.
+    pub(crate) known: Nanos,
+    /// The read that ends a stable latency above zero.
+    pub(crate) stale_read: Option<StaleRead>,
+}
+
 /// An example of the events that a metric counts. If an assertion on the metric fails, its message
 /// quotes the example.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -321,6 +332,10 @@ pub struct Verdict {
     #[serde(skip)]
     #[doc(hidden)]
     pub stale_reads: BTreeMap<String, StaleRead>,
+    /// The sorted samples behind those metrics, by the name of their distribution.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub stable_latencies: BTreeMap<String, Vec<Latency>>,
     /// An example for each nonzero metric of minor mistakes, which are those that do not count as
     /// anomalies.
     #[serde(skip)]
@@ -353,6 +368,7 @@ impl Verdict {
             whereabouts: Whereabouts::default(),
             metrics: Metrics::default(),
             stale_reads: BTreeMap::new(),
+            stable_latencies: BTreeMap::new(),
             examples: Vec::new(),
             remark: None,
             counted_kinds: BTreeMap::new(),
@@ -471,6 +487,7 @@ impl Verdict {
         }
         self.metrics.0.extend(other.metrics.0);
         self.stale_reads.extend(other.stale_reads);
+        self.stable_latencies.extend(other.stable_latencies);
         self.examples.extend(other.examples);
         self.remark = self.remark.or(other.remark);
         self.counted_kinds.extend(other.counted_kinds);

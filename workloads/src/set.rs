@@ -20,7 +20,7 @@ use bytes::Bytes;
 use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::set::{self, Audiences, Backlogs, Duplicates, Rules};
+use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
 use swelkie_checkers::{
     CaveatKind, History, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable, Verdict,
     stats,
@@ -167,10 +167,6 @@ impl Workload for SetWorkload {
 
     fn audiences(&self) -> Option<&Audiences> {
         Some(&self.audiences)
-    }
-
-    fn backlogs(&self, history: &History) -> Option<Backlogs> {
-        Some(Backlogs::new(history, &self.rules, &self.audiences))
     }
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::LaggingNode;
-use swelkie_checkers::set::{Audiences, Backlogs};
+use swelkie_checkers::set::Audiences;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
 
@@ -118,13 +118,6 @@ pub trait Workload: Send {
 
     /// Returns the audience and the priority of each value so far, if the workload spreads values.
     fn audiences(&self) -> Option<&Audiences> {
-        None
-    }
-
-    /// Returns an index that tells how long the nodes took to catch up after any moment of
-    /// `history`, if the workload spreads values.
-    fn backlogs(&self, history: &History) -> Option<Backlogs> {
-        let _ = history;
         None
     }
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_protocol::text::{grouped, three_digits};
 use swelkie_protocol::units::{percent, short_duration};
 
 use crate::catalog::Direction;
-use crate::metrics::{Metric, Metrics};
-use crate::set_full::Resolution;
+use crate::metrics::Metric;
+use crate::verdict::Validity;
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,11 +70,21 @@ pub enum Operand {
     Time(f64),
 }
 
+impl Operand {
+    pub(super) fn value(self) -> f64 {
+        let (Operand::Plain(value) | Operand::Percent(value) | Operand::Time(value)) = self;
+        value
+    }
+}
+
 /// The operator and the value of an assertion, such as `< 600ms`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Limit {
     pub(super) comparison: Comparison,
     pub(super) operand: Operand,
+    /// For a limit that refers to a baseline, the bound for each end of a range, in the operand's
+    /// unit. Comparing end by end lets an unchanged run meet `<= baseline`.
+    pub(super) ends: Option<[f64; 2]>,
 }
 
 impl Limit {
@@ -81,6 +92,7 @@ impl Limit {
         Limit {
             comparison,
             operand,
+            ends: None,
         }
     }
 
@@ -118,11 +130,25 @@ impl Limit {
         }
     }
 
-    /// Returns `true` if `metric`, whose unit must fit the operand, meets the limit.
+    /// Judges `metric`, whose unit must fit the operand. A range is valid if all of it meets the
+    /// limit, invalid if none of it does, and otherwise unknown.
     #[must_use]
-    pub fn holds_for(self, metric: Metric) -> bool {
-        let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
-        self.comparison.holds(in_base_unit(metric), bound)
+    pub fn judge(self, metric: Metric) -> Validity {
+        let [low, high] = ends_in_base_unit(metric);
+        let bound = self.operand.value();
+        let comparisons = match self.ends {
+            Some([for_low, for_high]) => vec![(low, for_low), (high, for_high)],
+            // Also try the value that is closest to the bound, which matters for `==` and `!=`.
+            None => vec![(low, bound), (high, bound), (bound.clamp(low, high), bound)],
+        };
+
+        let results = comparisons.into_iter();
+        let mut results = results.map(|(value, bound)| self.comparison.holds(value, bound));
+        match results.all_equal_value() {
+            Ok(true) => Validity::Valid,
+            Ok(false) => Validity::Invalid,
+            Err(_) => Validity::Unknown,
+        }
     }
 
     /// Formats `metric` in the unit of this limit, with about three digits. A value that is close to
@@ -131,6 +157,10 @@ impl Limit {
     /// Durations are in milliseconds, because `980 ms` is hard to compare with `1.075 s`.
     #[must_use]
     pub fn format_measured(self, metric: Metric) -> String {
+        if let Metric::Range { range, .. } = metric {
+            return range.format(|nanos| self.format_measured(Metric::Duration(nanos)));
+        }
+
         let (value, bound, unit) = match self.operand {
             Operand::Plain(bound) => (metric.as_f64(), bound, ""),
             Operand::Percent(bound) => (metric.as_f64() * 100.0, bound * 100.0, "%"),
@@ -162,29 +192,16 @@ impl Limit {
             _ => format!("{}{unit}", three_digits(value)),
         }
     }
-
-    /// Returns the resolution of the metric `name`, which depends on how often the nodes were read,
-    /// if the metric meets this limit but was measured too coarsely for that to mean anything.
-    ///
-    /// This applies only to an upper limit that is met. Rare reads can only make a stable latency
-    /// look lower than it is, so a measurement that exceeds the limit is reliable.
-    #[must_use]
-    pub fn insufficient_resolution(self, name: &str, metrics: &Metrics) -> Option<Resolution> {
-        let Operand::Time(bound) = self.operand else {
-            return None;
-        };
-        if self.is_lower_bound() || !self.holds_for(metrics.get(name)?) {
-            return None;
-        }
-        Resolution::of(name, metrics).filter(|resolution| !resolution.resolves(bound as u64))
-    }
 }
 
-/// Returns `metric` in the unit of an [`Operand`], which is nanoseconds for a duration.
-pub(super) fn in_base_unit(metric: Metric) -> f64 {
-    match metric {
-        Metric::Count(count) => count as f64,
-        Metric::Number(number) => number,
-        Metric::Duration(nanos) => nanos as f64,
+/// Returns the [ends](Metric::ends) of `metric` in the unit of an [`Operand`], which is nanoseconds
+/// for a duration.
+pub(super) fn ends_in_base_unit(metric: Metric) -> [f64; 2] {
+    match metric.range() {
+        Some(range) => {
+            let high = range.at_most.map_or(f64::INFINITY, |nanos| nanos as f64);
+            [range.at_least as f64, high]
+        }
+        None => metric.ends(),
     }
 }

@@ -4,9 +4,8 @@
 //! An assertion is checked twice. Before the run, [`Assertion::verify`] uses the [`MetricCatalog`]
 //! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
 //! the measured value. A known metric can have no value in a run, such as the latency of reads that
-//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail. An
-//! upper limit on stable latency (the time until reads stop missing a value) is also undecided if
-//! the measurement meets it, but the reads were too rare to measure the latency precisely.
+//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail. The same
+//! goes for a time that the records only bound, if just a part of its range meets the limit.
 
 mod limit;
 mod relative;
@@ -346,17 +345,16 @@ impl Assertion {
     /// # Errors
     /// Returns an `assertion` anomaly with the validity that it implies: [`Validity::Invalid`] if
     /// the condition is false, and [`Validity::Unknown`] if the run has no value for the metric, or
-    /// the value is too coarse.
+    /// only a range that does not decide the condition.
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
     pub fn evaluate(&self, metrics: &Metrics) -> Result<(), (Validity, Anomaly)> {
         let Some((limit, metric)) = self.limit().zip(metrics.get(&self.name)) else {
             return Err(self.undecided(self.describe_unmeasured()));
         };
-        if let Some(resolution) = limit.insufficient_resolution(&self.name, metrics) {
-            return Err(self.undecided(format!("only reads show this latency, and {resolution}")));
-        }
-        if limit.holds_for(metric) {
-            return Ok(());
+        match limit.judge(metric) {
+            Validity::Valid => return Ok(()),
+            Validity::Unknown => return Err(self.undecided(self.describe_range(limit, metric))),
+            Validity::Invalid => {}
         }
 
         let measured = self.describe_measured(limit, metric);
@@ -375,14 +373,32 @@ impl Assertion {
             return format!("measured {new}");
         };
         let old = limit.format_measured(baseline);
+        if [baseline, metric]
+            .iter()
+            .any(|each| matches!(each, Metric::Range { .. }))
+        {
+            return format!("the baseline had {old}, and this run has {new}");
+        }
         match format_change(baseline.as_f64(), metric.as_f64()) {
             Some(change) => format!("changed by {change}, from {old} to {new}"),
             None => format!("changed from {old} to {new}"),
         }
     }
 
+    /// Says what is known about a time that neither meets nor misses its limit.
+    fn describe_range(&self, limit: Limit, metric: Metric) -> String {
+        if self.is_relative() {
+            self.describe_measured(limit, metric)
+        } else if metric.ends() == [0.0, f64::INFINITY] {
+            "the records do not show this time".to_owned()
+        } else {
+            let range = limit.format_measured(metric);
+            format!("the records show only that it was {range}")
+        }
+    }
+
     /// Returns the result of an assertion that cannot be evaluated for this `reason`.
-    pub fn undecided(&self, reason: impl fmt::Display) -> (Validity, Anomaly) {
+    fn undecided(&self, reason: impl fmt::Display) -> (Validity, Anomaly) {
         let text = format!("`{}` cannot be evaluated: {reason}", short(&self.text));
         (
             Validity::Unknown,
@@ -631,22 +647,29 @@ mod tests {
     }
 
     #[test]
-    fn rare_reads_can_break_a_limit_on_latency_but_not_meet_it() {
-        let validity = |limit: &str, gap: Option<u64>| {
-            let mut metrics = Metrics::default();
-            metrics.set("g-set.stable-latency.max", Metric::Duration(100));
-            if let Some(gap) = gap {
-                metrics.set("g-set.read-gap", Metric::Duration(gap));
+    fn range_meets_a_limit_only_as_a_whole() {
+        use Validity::{Invalid, Unknown, Valid};
+
+        for (limit, bounded, unbounded) in [
+            ("< 501ns", Valid, Unknown),
+            ("< 500ns", Unknown, Unknown),
+            ("< 100ns", Invalid, Invalid),
+            ("> 50ns", Valid, Valid),
+            ("> 500ns", Invalid, Unknown),
+            ("== 300ns", Unknown, Unknown),
+            ("== 50ns", Invalid, Invalid),
+            ("!= 300ns", Unknown, Unknown),
+        ] {
+            let assertion = Assertion::from(format!("time.recovery {limit}"));
+            for (upper, expected) in [(500, bounded), (u64::MAX, unbounded)] {
+                let metric = Metric::within(crate::TimeRange::new(100, upper));
+                assert_eq!(
+                    assertion.limit().unwrap().judge(metric),
+                    expected,
+                    "{limit}, {metric}"
+                );
             }
-            let assertion = Assertion::from(format!("g-set.stable-latency.max {limit}"));
-            let failure = assertion.evaluate(&metrics).err();
-            failure.map_or(Validity::Valid, |(validity, _)| validity)
-        };
-        assert_eq!(validity("< 500ns", Some(500)), Validity::Valid);
-        assert_eq!(validity("< 500ns", Some(501)), Validity::Unknown);
-        assert_eq!(validity("< 500ns", None), Validity::Unknown);
-        assert_eq!(validity("< 50ns", Some(501)), Validity::Invalid);
-        assert_eq!(validity("> 50ns", Some(501)), Validity::Valid);
+        }
     }
 
     #[test]

@@ -7,11 +7,13 @@
 use std::fmt;
 use std::time::Duration;
 
-use swelkie_protocol::units::exact_duration;
+use swelkie_protocol::units::{exact_duration, parse_duration};
 
-use super::limit::{Comparison, Limit, Operand, in_base_unit};
+use super::limit::{Comparison, Limit, Operand, ends_in_base_unit};
 use super::parse_operand;
+use crate::history::Nanos;
 use crate::metrics::Metric;
+use crate::range::TimeRange;
 
 const KEYWORD: &str = "baseline";
 
@@ -27,11 +29,19 @@ pub(super) struct Margin {
 impl Margin {
     /// Returns the limit that the condition comes to if the baseline has measured `figure`.
     pub(super) fn limit(&self, figure: Metric) -> Limit {
-        let bound = self.apply(in_base_unit(figure));
-        Limit::new(self.limit.comparison, operand(bound, figure))
+        let ends = ends_in_base_unit(figure).map(|end| operand(self.apply(end), figure).value());
+        let [low, high] = ends;
+        let shown = if high.is_finite() { high } else { low };
+        Limit {
+            ends: Some(ends),
+            ..Limit::new(self.limit.comparison, operand(shown, figure))
+        }
     }
 
     fn apply(&self, base: f64) -> f64 {
+        if base.is_infinite() {
+            return base;
+        }
         match self.limit.operand {
             Operand::Percent(share) => base + base * share,
             Operand::Plain(margin) | Operand::Time(margin) => base + margin,
@@ -41,7 +51,7 @@ impl Margin {
     /// Formats the condition for a baseline with this `figure`, as in `<= 440 (baseline 400 + 10%)`.
     pub(super) fn format_resolved(&self, figure: Metric) -> String {
         let bound = format_exactly(self.limit(figure).operand);
-        let base = format_exactly(operand(in_base_unit(figure), figure));
+        let base = format_figure(figure);
         let origin = format!("{KEYWORD} {base} {}", self.text);
         format!("{} {bound} ({})", self.limit.operator(), origin.trim_end())
     }
@@ -59,7 +69,7 @@ impl fmt::Display for Margin {
 fn operand(value: f64, figure: Metric) -> Operand {
     match figure {
         Metric::Count(_) | Metric::Number(_) => Operand::Plain(value),
-        Metric::Duration(_) => Operand::Time(value.round().max(0.0)),
+        Metric::Duration(_) | Metric::Range { .. } => Operand::Time(value.round().max(0.0)),
     }
 }
 
@@ -113,7 +123,31 @@ pub(super) fn parse(comparison: Comparison, value: &str) -> Option<(Margin, Opti
     Some((margin, figure))
 }
 
+/// Formats the figure of a baseline without rounding it. A range is written as `1s..2s` or `1s..`.
+fn format_figure(figure: Metric) -> String {
+    let format = |nanos| exact_duration(Duration::from_nanos(nanos));
+    match figure {
+        Metric::Count(_) | Metric::Number(_) => figure.as_f64().to_string(),
+        Metric::Duration(nanos) => format(nanos),
+        Metric::Range { range, .. } => {
+            let at_most = range.at_most.map(format).unwrap_or_default();
+            format!("{}..{at_most}", format(range.at_least))
+        }
+    }
+}
+
+/// Parses the result of [`format_figure`].
 fn parse_figure(text: &str) -> Option<Metric> {
+    if let Some((at_least, at_most)) = text.split_once("..") {
+        let parse = |end| Some(parse_duration(end, None).ok()?.as_nanos() as Nanos);
+        let at_most = if at_most.is_empty() {
+            Nanos::MAX
+        } else {
+            parse(at_most)?
+        };
+        return Some(Metric::within(TimeRange::new(parse(at_least)?, at_most)));
+    }
+
     Some(match parse_operand(text).ok()? {
         Operand::Plain(number) | Operand::Percent(number) => Metric::Number(number),
         Operand::Time(nanos) => Metric::Duration(nanos as u64),
@@ -200,6 +234,8 @@ mod tests {
             Metric::Count(104),
             Metric::Duration(0),
             Metric::Duration(1_234_567_891),
+            Metric::within(TimeRange::new(0, 7 * MS)),
+            Metric::within(TimeRange::new(7 * MS, Nanos::MAX)),
         ] {
             assert_eq!(evaluate("a == baseline", figure, figure), None);
             assert!(evaluate("a < baseline", figure, figure).is_some());

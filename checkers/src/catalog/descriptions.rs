@@ -20,6 +20,8 @@ pub struct Description {
     pub source: Source,
     /// `true` for a part of a total, which a run stores only if it is not zero.
     pub is_zero_if_absent: bool,
+    /// The [version](super::METRICS_VERSION) since which the metric has had its meaning.
+    pub since: u32,
     /// The words for the metric. No two descriptions have the same.
     label: Option<&'static str>,
 }
@@ -42,6 +44,8 @@ pub enum Source {
     Paths,
     /// The messages that the nodes sent until the end of the recovery.
     Traffic,
+    /// The times of the replies to clients.
+    Replies,
     /// Any other records.
     Other,
 }
@@ -55,13 +59,19 @@ pub const TIME_TO_ALL: Description = time("*.propagation.time-to-all.*")
     .source(Source::Paths)
     .label("time to all nodes");
 /// The time from a request to its reply.
-pub const TIME_TO_REPLY: Description = time("ops.latency.*").label("time to reply");
+pub const TIME_TO_REPLY: Description = time("ops.latency.*")
+    .source(Source::Replies)
+    .label("time to reply");
+/// The longest time that the nodes took to catch up after a fault, or after the last operation.
+pub const RECOVERY_TIME: Description = time("time.recovery").source(Source::Reads).since(1);
+/// The time from the end of all faults until an operation succeeded.
+pub const FIRST_SUCCESS: Description = time("time.first-success").source(Source::Reads).since(1);
 
 /// The first description that matches a name applies. Any other metric is a plain count.
 const DESCRIPTIONS: &[Description] = &[
     // Operations.
     TIME_TO_REPLY,
-    time("ops.*.latency.*"),
+    time("ops.*.latency.*").source(Source::Replies),
     new("ops.rate", MetricKind::Number),
     new("availability", MetricKind::Share)
         .better(Direction::Higher)
@@ -85,6 +95,7 @@ const DESCRIPTIONS: &[Description] = &[
     time("*.arrived-latency.**").source(Source::Reads),
     time("*.lost-latency.*").source(Source::Reads),
     time("*.read-gap"),
+    new("*.lost-count", MetricKind::Count).since(1),
     TIME_TO_ALL,
     time("*.propagation.time-to-*.**").source(Source::Paths),
     new("*.propagation.redundant-deliveries", MetricKind::Number).source(Source::Paths),
@@ -94,8 +105,9 @@ const DESCRIPTIONS: &[Description] = &[
     new("*.acceptable.*", MetricKind::Number),
     new("unique-ids.range.*", MetricKind::Number),
     // The phases of a run.
-    time("time.recovery").source(Source::Reads),
-    time("time.first-success").source(Source::Reads),
+    RECOVERY_TIME,
+    FIRST_SUCCESS,
+    time("time.longest-outage").since(1),
     time("time.*"),
     time("harness.lateness.*"),
 ];
@@ -109,6 +121,7 @@ const fn new(pattern: &'static str, kind: MetricKind) -> Description {
         better: None,
         source: Source::Other,
         is_zero_if_absent: false,
+        since: 0,
         label: None,
     }
 }
@@ -138,6 +151,11 @@ impl Description {
 
     const fn source(mut self, source: Source) -> Description {
         self.source = source;
+        self
+    }
+
+    const fn since(mut self, version: u32) -> Description {
+        self.since = version;
         self
     }
 

@@ -11,8 +11,8 @@ use swelkie_protocol::text::closest;
 use crate::metrics::{Metric, Metrics};
 
 pub use descriptions::{
-    Description, Direction, STABLE_LATENCY, Source, TIME_TO_ALL, TIME_TO_REPLY, describe,
-    is_key_metric, label,
+    Description, Direction, FIRST_SUCCESS, RECOVERY_TIME, STABLE_LATENCY, Source, TIME_TO_ALL,
+    TIME_TO_REPLY, describe, is_key_metric, label,
 };
 
 /// The version of the rules by which runs are measured. Results record it, and those that lack it
@@ -40,7 +40,7 @@ impl From<Metric> for MetricKind {
         match metric {
             Metric::Count(_) => MetricKind::Count,
             Metric::Number(_) => MetricKind::Number,
-            Metric::Duration(_) => MetricKind::Duration,
+            Metric::Duration(_) | Metric::Range { .. } => MetricKind::Duration,
         }
     }
 }

@@ -7,6 +7,7 @@ use super::evidence::{Finding, LogFindings};
 use super::order::LogOrder;
 use super::parse::{Key, LogEntry, LogParser, ParseError, Record};
 use crate::history::{History, Nanos, Outcome};
+use crate::range::TimeRange;
 use crate::verdict::Verdict;
 
 /// The send of a record, and its fate.
@@ -24,6 +25,7 @@ pub(super) struct Analysis<'a> {
     parser: LogParser,
     sends: BTreeMap<Record, SendRecord>,
     findings: LogFindings,
+    empty_polls: EmptyPolls,
 }
 
 impl<'a> Analysis<'a> {
@@ -33,12 +35,13 @@ impl<'a> Analysis<'a> {
             parser: LogParser::default(),
             sends: BTreeMap::new(),
             findings: LogFindings::default(),
+            empty_polls: EmptyPolls::default(),
         };
         analysis.collect_entries();
 
         let order = LogOrder::new(&analysis.parser.entries);
         analysis.check_offsets(&order);
-        let empty_polls = clients::check(
+        analysis.empty_polls = clients::check(
             history,
             &order,
             &mut analysis.parser,
@@ -46,7 +49,7 @@ impl<'a> Analysis<'a> {
         );
         analysis.check_polled(&order);
         let highest_polled = analysis.highest_polled();
-        analysis.check_unpolled(&highest_polled, &empty_polls);
+        analysis.check_unpolled(&highest_polled);
         analysis
     }
 
@@ -55,15 +58,19 @@ impl<'a> Analysis<'a> {
     }
 
     /// Returns the result of [`lags`](super::lags), ordered by record.
-    pub(super) fn lags(&self) -> Vec<(usize, Option<Nanos>)> {
+    pub(super) fn lags(&self) -> Vec<(usize, Option<TimeRange>)> {
         let mut lags = Vec::new();
-        for send in self.sends.values() {
-            if send.offset.is_some()
+        for (record, send) in &self.sends {
+            if let Some(offset) = send.offset
                 && let Some(acknowledged) = self.history.operations[send.operation].completed
             {
-                let lag = send
-                    .first_polled
-                    .map(|polled| polled.saturating_sub(acknowledged));
+                let lag = send.first_polled.map(|polled| {
+                    let missed =
+                        self.empty_polls
+                            .last_miss(record.key, offset, acknowledged..polled);
+                    let at_least = missed.map_or(0, |time| time - acknowledged);
+                    TimeRange::new(at_least, polled.saturating_sub(acknowledged))
+                });
                 lags.push((send.operation, lag));
             }
         }
@@ -184,11 +191,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// Classifies the acknowledged values that no poll returned.
-    fn check_unpolled(
-        &mut self,
-        highest_polled: &BTreeMap<Key, LogEntry>,
-        empty_polls: &EmptyPolls,
-    ) {
+    fn check_unpolled(&mut self, highest_polled: &BTreeMap<Key, LogEntry>) {
         let completion_ranks = self.history.completion_ranks();
         for (record, send) in &self.sends {
             let (Some(offset), None) = (send.offset, send.first_polled) else {
@@ -203,7 +206,7 @@ impl<'a> Analysis<'a> {
             {
                 self.findings.add(Finding::LostWrite { sent, later });
             } else if let Some(rank) = completion_ranks[send.operation]
-                && empty_polls.any_missed(&sent, rank.get())
+                && self.empty_polls.any_missed(&sent, rank.get())
             {
                 self.findings.add(Finding::Unseen(sent));
             } else {

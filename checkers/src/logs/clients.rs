@@ -3,38 +3,65 @@
 //! A value that was stored twice has no single position, so these checks leave it out. It is
 //! reported as a `duplicate` anyway.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::evidence::{Finding, LogFindings, Succession};
 use super::order::LogOrder;
 use super::parse::{Assignment, Key, LogEntry, LogParser, Record};
-use crate::history::{History, Operation, Outcome, Phase};
+use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 
 /// The polls that returned nothing for a key. Maps the key and the requested offset to the number
 /// of operations that had completed when the last such poll was invoked.
 #[derive(Default)]
-pub(super) struct EmptyPolls(BTreeMap<(Key, i64), usize>);
+pub(super) struct EmptyPolls {
+    /// Only the polls that may not be stale.
+    binding: BTreeMap<(Key, i64), usize>,
+    /// All empty polls, as their key, the time of their invocation, and their offset.
+    all: BTreeSet<(Key, Nanos, i64)>,
+}
 
 impl EmptyPolls {
     /// Records the keys for which a `poll` from the offsets `start` returned none of its `entries`.
-    fn record(&mut self, poll: &Operation, start: &BTreeMap<Key, i64>, entries: &[LogEntry]) {
+    fn record(
+        &mut self,
+        poll: &Operation,
+        start: &BTreeMap<Key, i64>,
+        entries: &[LogEntry],
+        is_binding: bool,
+    ) {
         let polled_keys: FxHashSet<Key> = entries.iter().map(|entry| entry.key).collect();
         for (&key, &offset) in start {
-            if !polled_keys.contains(&key) {
-                let latest = self.0.entry((key, offset)).or_default();
+            if polled_keys.contains(&key) {
+                continue;
+            }
+            self.all.insert((key, poll.invoked, offset));
+            if is_binding {
+                let latest = self.binding.entry((key, offset)).or_default();
                 *latest = poll.prior_completions.max(*latest);
             }
         }
     }
 
+    /// Returns the invocation of the last poll within `period` that asked for the record at `offset`
+    /// of `key`, and returned nothing.
+    pub(super) fn last_miss(&self, key: Key, offset: i64, period: Range<Nanos>) -> Option<Nanos> {
+        let end = period.end.max(period.start);
+        let mut polls = self
+            .all
+            .range((key, period.start, i64::MIN)..(key, end, i64::MIN));
+        let &(_, invoked, _) = polls.rfind(|&&(_, _, start)| start <= offset)?;
+        Some(invoked)
+    }
+
     /// Returns `true` if a poll that should have returned `entry` returned nothing, although it was
     /// invoked after the completion with index `rank`.
     pub(super) fn any_missed(&self, entry: &LogEntry, rank: usize) -> bool {
-        self.0
+        self.binding
             .range((entry.key, i64::MIN)..=(entry.key, entry.offset))
             .any(|(_, &prior_completions)| prior_completions > rank)
     }
@@ -146,10 +173,9 @@ pub(super) fn check(
 
                 // If the history has final polls, do not hold an empty poll of the main phase
                 // against the nodes. Until they have recovered, any poll may be stale.
-                if operation.phase != Phase::Main || !has_recovery {
-                    let start = start.as_ref().unwrap_or(&consumer.next);
-                    empty_polls.record(operation, start, entries);
-                }
+                let is_binding = operation.phase != Phase::Main || !has_recovery;
+                let start = start.as_ref().unwrap_or(&consumer.next);
+                empty_polls.record(operation, start, entries, is_binding);
             }
             _ => {}
         }

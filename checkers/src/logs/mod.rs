@@ -21,7 +21,7 @@
 //! | `nonmonotonic-poll`, `poll-skip` | the same, relative to the previous poll of the process, or else to the requested offset |
 //!
 //! The metrics are `kafka.sent` (acknowledged sends), `kafka.unseen` (those never polled),
-//! `kafka.lag.*` (from acknowledgment to first poll) and `kafka.anomalies.<anomaly>`.
+//! `kafka.lag.*` (see [`lags`]) and `kafka.anomalies.<anomaly>`.
 
 mod checker;
 mod clients;
@@ -34,6 +34,7 @@ mod tests;
 
 use crate::catalog::MetricCatalog;
 use crate::history::{History, Nanos, Operation};
+use crate::range::TimeRange;
 use crate::verdict::Verdict;
 use crate::{liveness, stats};
 use checker::Analysis;
@@ -56,12 +57,14 @@ pub fn check(history: &History) -> Verdict {
     let mut verdict = analysis.verdict();
 
     let all_lags = analysis.lags();
-    let lags: Vec<Nanos> = all_lags.iter().filter_map(|&(_, lag)| lag).collect();
+    let lags = all_lags.iter().filter_map(|&(_, lag)| lag);
+    let (lower, upper): (Vec<Nanos>, Vec<Nanos>) =
+        lags.map(|lag| (lag.at_least, lag.upper())).unzip();
     verdict.metrics.count("kafka.sent", all_lags.len());
     verdict
         .metrics
-        .count("kafka.unseen", all_lags.len() - lags.len());
-    verdict.metrics.quantiles("kafka.lag", lags);
+        .count("kafka.unseen", all_lags.len() - lower.len());
+    verdict.metrics.quantiles_between("kafka.lag", lower, upper);
     // The statistics of the operations replace this count if a commit has timed out.
     verdict.metrics.count(stats::FOLLOW_UP_TIMEOUTS, 0);
 
@@ -78,12 +81,13 @@ pub fn request_type(operation: &Operation) -> &'static str {
     }
 }
 
-/// Returns the operation index of each acknowledged send, with the time from its acknowledgment to
-/// the first poll that returned its value, or `None` if no poll did.
+/// Returns the operation index of each acknowledged send, with the time from its acknowledgment
+/// until its value could be polled, or `None` if no poll returned it. That time lies between the last
+/// poll that missed the value and the first one that returned it.
 #[must_use]
-pub fn lags(history: &History) -> Vec<(usize, Option<Nanos>)> {
+pub fn lags(history: &History) -> Vec<(usize, Option<TimeRange>)> {
     let mut lags = Analysis::new(history).lags();
-    lags.sort_unstable();
+    lags.sort_unstable_by_key(|&(operation, _)| operation);
     lags
 }
 

@@ -44,7 +44,6 @@
 //! memory is linear in the number of values. [`Whereabouts`] adds one byte per value and node.
 
 mod audience;
-mod catch_up;
 mod evidence;
 mod findings;
 mod fresh;
@@ -68,7 +67,6 @@ use scan::ReadScan;
 
 pub use crate::whereabouts::{NodeValues, Presence, Whereabouts};
 pub use audience::Audiences;
-pub use catch_up::{Backlogs, CatchUp};
 pub use fresh::check_fresh;
 pub(crate) use ledger::{Read, Reads};
 pub use pooled::check_pooled;

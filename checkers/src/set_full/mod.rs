@@ -41,23 +41,24 @@
 //! give the stable latencies of only the other values.
 //!
 //! Latencies are observed through reads, so rare reads make them look too low, and without any
-//! reads they are 0. The metric `read-gap` gives the [`Resolution`] of the successful reads of the
-//! main phase.
+//! reads they are 0. The metric `read-gap` gives the precision of the reads, and
+//! [`bound_latencies`] adds an upper end to the stable latencies.
 
-mod resolution;
+mod read_gap;
 
 use std::collections::BTreeMap;
 
 use crate::catalog::MetricCatalog;
 use crate::history::{History, Nanos, Outcome, Value};
 use crate::index::Index;
-use crate::metrics::{Metric, Metrics, ORDER_STATISTICS};
+use crate::metrics::{Metric, ORDER_STATISTICS};
+use crate::range::TimeRange;
 use crate::set::{ARRIVED_LATENCY, Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
-use crate::verdict::{StaleRead, Validity, Verdict};
+use crate::verdict::{Latency, StaleRead, Validity, Verdict};
 
-pub(crate) use resolution::measure_read_gap;
-pub use resolution::{Resolution, workload_of_latency};
+pub(crate) use read_gap::measure_read_gap;
+pub use read_gap::read_gap;
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -99,14 +100,6 @@ pub(crate) struct SetFull {
     arrived_latencies: Vec<(Latency, Option<&'static str>)>,
 }
 
-/// The latency of one value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Latency {
-    pub nanos: Nanos,
-    /// The read that ends a stable latency above zero.
-    stale_read: Option<StaleRead>,
-}
-
 /// Runs the `set-full` analysis without restricted audiences.
 #[cfg(test)]
 pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
@@ -114,13 +107,37 @@ pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
     analyze(history, rules, &Reads::new(history, rules), &unrestricted)
 }
 
-/// Removes the `stable-latency` and `arrived-latency` metrics under `prefix`. These are the
-/// latencies that end at the last read that omits a value.
-pub fn discard_latencies(prefix: &str, metrics: &mut Metrics) {
-    for distribution in ["stable-latency", ARRIVED_LATENCY] {
-        let stem = format!("{prefix}.{distribution}.");
-        metrics.0.retain(|name, _| !name.starts_with(&stem));
+/// Turns each statistic of the stable latencies in `verdict` into a range, whose lower end and
+/// number are Maelstrom's figure.
+///
+/// `gap` is the shortest latency that the reads would have noticed. `last_doubt` returns the latest
+/// time at which a read might have lacked a value, if there had been one that got an answer. For
+/// both, [`Nanos::MAX`] stands for no bound.
+pub fn bound_latencies(verdict: &mut Verdict, gap: Nanos, last_doubt: impl Fn(ValueId) -> Nanos) {
+    for (name, sample) in std::mem::take(&mut verdict.stable_latencies) {
+        let upper_end = |latency: &Latency| match last_doubt(latency.value) {
+            Nanos::MAX => Nanos::MAX,
+            time => time
+                .saturating_sub(latency.known)
+                .max(latency.nanos)
+                .max(gap),
+        };
+        let mut upper_ends: Vec<Nanos> = sample.iter().map(upper_end).collect();
+        upper_ends.sort_unstable();
+
+        for (suffix, quantile) in ORDER_STATISTICS {
+            let figure = select(&sample, quantile).nanos;
+            let range = TimeRange::new(figure, select(&upper_ends, quantile));
+            let metric = Metric::with_number(range, figure);
+            verdict.metrics.set(format!("{name}.{suffix}"), metric);
+        }
     }
+}
+
+/// Returns the `quantile` of a `sorted` sample that is not empty, as Maelstrom defines it.
+fn select<T: Copy>(sorted: &[T], quantile: f64) -> T {
+    let index = (sorted.len() as f64 * quantile) as usize;
+    sorted[index.min(sorted.len() - 1)]
 }
 
 /// The state of one value across all nodes.
@@ -349,7 +366,7 @@ impl SetFull {
                 read: read.get(),
                 was_acknowledged: state.acknowledged == Some(known),
             });
-            let latency = self.add_stable(known, absent_at, last_absent, class);
+            let latency = self.add_stable(value, known, absent_at, last_absent, class);
             if !state.missed {
                 self.arrived_latencies.push((latency, class));
             }
@@ -357,6 +374,8 @@ impl SetFull {
             self.lost_count += 1;
             self.lost_latencies.push(Latency {
                 nanos: present_at.map_or(0, |time| time.saturating_sub(known)),
+                value,
+                known,
                 stale_read: None,
             });
         } else {
@@ -368,6 +387,7 @@ impl SetFull {
     /// Counts a stable value, and returns its latency.
     fn add_stable(
         &mut self,
+        value: ValueId,
         known: Nanos,
         absent_at: Option<Nanos>,
         last_absent: Option<StaleRead>,
@@ -382,6 +402,8 @@ impl SetFull {
         let nanos = absent_at.map_or(0, |time| time.saturating_sub(known));
         let latency = Latency {
             nanos,
+            value,
+            known,
             stale_read: last_absent.filter(|_| nanos > 0),
         };
         self.stable_latencies.push(latency);
@@ -427,22 +449,15 @@ impl SetFull {
             Validity::Unknown => {}
         }
 
-        write_quantiles(
-            verdict,
-            &format!("{prefix}.stable-latency"),
-            self.stable_latencies,
-        );
-        write_quantiles(
-            verdict,
-            &format!("{prefix}.lost-latency"),
-            self.lost_latencies,
-        );
-        for (class, sample) in self.stable_latencies_by_class {
-            write_quantiles(verdict, &format!("{prefix}.stable-latency.{class}"), sample);
-        }
+        let mut lost = self.lost_latencies;
+        write_quantiles(verdict, &format!("{prefix}.lost-latency"), &mut lost);
 
+        let name = format!("{prefix}.stable-latency");
+        let mut samples = BTreeMap::from([(name.clone(), self.stable_latencies)]);
+        for (class, sample) in self.stable_latencies_by_class {
+            samples.insert(format!("{name}.{class}"), sample);
+        }
         if self.missed_count > 0 {
-            let mut samples: BTreeMap<String, Vec<Latency>> = BTreeMap::new();
             let name = format!("{prefix}.{ARRIVED_LATENCY}");
             for (latency, class) in self.arrived_latencies {
                 samples.entry(name.clone()).or_default().push(latency);
@@ -453,23 +468,25 @@ impl SetFull {
                         .push(latency);
                 }
             }
-            for (name, sample) in samples {
-                write_quantiles(verdict, &name, sample);
-            }
         }
+
+        samples.retain(|_, sample| !sample.is_empty());
+        for (name, sample) in &mut samples {
+            write_quantiles(verdict, name, sample);
+        }
+        verdict.stable_latencies = samples;
     }
 }
 
-/// Sets the quantiles of `sample` as Maelstrom defines them, unless the sample is empty.
-fn write_quantiles(verdict: &mut Verdict, name: &str, mut sample: Vec<Latency>) {
+/// Sorts `sample`, and sets its quantiles unless it is empty.
+fn write_quantiles(verdict: &mut Verdict, name: &str, sample: &mut [Latency]) {
     if sample.is_empty() {
         return;
     }
 
     sample.sort_by_key(|latency| latency.nanos);
     for (suffix, quantile) in ORDER_STATISTICS {
-        let index = (sample.len() as f64 * quantile) as usize;
-        let latency = sample[index.min(sample.len() - 1)];
+        let latency = select(sample, quantile);
         let name = format!("{name}.{suffix}");
         if let Some(read) = latency.stale_read {
             verdict.stale_reads.insert(name.clone(), read);
@@ -482,7 +499,7 @@ fn write_quantiles(verdict: &mut Verdict, name: &str, mut sample: Vec<Latency>) 
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     catalog.add_all(prefix, &COUNTS);
     catalog.add(format!("{prefix}.maelstrom.valid"));
-    catalog.add(resolution::metric_name(prefix));
+    catalog.add(read_gap::metric_name(prefix));
     for name in ["stable-latency", "lost-latency", ARRIVED_LATENCY] {
         add_quantiles(catalog, &format!("{prefix}.{name}"));
     }

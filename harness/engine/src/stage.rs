@@ -1,7 +1,6 @@
 //! The stages of a run, the times at which they began, and the reasons for which a run ends.
 
 use std::fmt;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
@@ -174,12 +173,6 @@ impl Milestones {
     #[must_use]
     pub fn journal_size_before_probes(&self) -> u64 {
         self.probed_offset.unwrap_or(u64::MAX)
-    }
-
-    /// Returns the time from the final heal until the final reads satisfied the workload for good.
-    #[must_use]
-    pub fn recovery_time(&self) -> Option<Duration> {
-        Some(self.recovered?.since(self.healed?))
     }
 
     /// Returns the end of the period that the network statistics cover.

@@ -1,7 +1,7 @@
 //! The changes of a run or a suite since its baseline, as `--json` prints them.
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::Validity;
+use swelkie_checkers::{TimeRange, Validity};
 
 /// The comparison of all tests with a baseline.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,6 +53,12 @@ pub struct FigureChange {
     pub baseline: Option<f64>,
     /// The mean over the paired runs now, or `None` if they did not measure it.
     pub current: Option<f64>,
+    /// The bounds on `baseline`, if it is a time that some run could only bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline_range: Option<TimeRange>,
+    /// The bounds on `current`, likewise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_range: Option<TimeRange>,
     /// What the difference means.
     pub trend: Trend,
     /// `true` if a run ended while its nodes were still sending, so that it missed some messages.

@@ -3,23 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::catalog::METRICS_VERSION;
+use swelkie_checkers::catalog::{METRICS_VERSION, Source, describe};
 use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::set::{ACKNOWLEDGED_LOST, Whereabouts};
-use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, TimeRange, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::Priority;
 use swelkie_spec::RunSpec;
 
-use crate::ExitStatus;
 use crate::baseline::Changes;
 pub use crate::cause::{Cause, Reason, format_count};
 pub use crate::offset_mistake::OffsetMistake;
 pub use crate::warning::{Warning, WarningKind};
+use crate::{ExitStatus, migration};
 
 /// The format version of `results.json` that this crate writes and reads.
 pub const VERSION: u32 = 5;
@@ -196,6 +195,20 @@ pub struct ValueSource {
     /// `true` if values may have arrived earlier, in a field that no read has shown to deliver them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upper_bounds: bool,
+}
+
+impl ValueSource {
+    /// Turns the times that were taken from these fields into ranges, if they are only upper bounds.
+    pub fn mark_upper_bounds(&self, metrics: &mut Metrics) {
+        for (name, metric) in &mut metrics.0 {
+            if let Metric::Duration(time) = *metric
+                && self.upper_bounds
+                && describe(name).source == Source::Paths
+            {
+                *metric = Metric::within(TimeRange::new(0, time));
+            }
+        }
+    }
 }
 
 /// A place in which messages can hold values. Message types and key paths are numbered in the order
@@ -539,16 +552,6 @@ impl Report {
         self.metrics.get(&name).is_some()
     }
 
-    /// Returns the words that go before a time of the `propagation` metrics: `at most ` or nothing.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn propagation_qualifier(&self) -> &'static str {
-        match &self.propagation {
-            Some(source) if source.upper_bounds => "at most ",
-            _ => "",
-        }
-    }
-
     /// Names the nodes that a value has to reach, such as `all nodes`.
     #[must_use]
     #[doc(hidden)]
@@ -568,16 +571,13 @@ impl Report {
     /// followed](Report::has_followed_values).
     #[must_use]
     #[doc(hidden)]
-    pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
+    pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<TimeRange> {
         let prefix = format!("{}.propagation.time-to-all", self.spec.workload());
         let name = match priority {
             Some(priority) => format!("{prefix}.{}.{quantile}", priority.as_str()),
             None => format!("{prefix}.{quantile}"),
         };
-        match self.metrics.get(&name)? {
-            Metric::Duration(nanos) => Some(Duration::from_nanos(nanos)),
-            _ => None,
-        }
+        self.metrics.get(&name)?.range()
     }
 
     /// Returns `true` if the run is invalid only because some values did not reach all nodes, which
@@ -685,7 +685,7 @@ impl Report {
     #[doc(hidden)]
     pub fn from_json(json: &[u8]) -> Result<Report, ParseError> {
         let json = str::from_utf8(json)?;
-        let report: Report = match serde_json::from_str(json) {
+        let mut report: Report = match serde_json::from_str(json) {
             Ok(report) => report,
             Err(error) => {
                 // A report of another version may fail to parse. Check the version first, because
@@ -697,6 +697,7 @@ impl Report {
             }
         };
         check_version(report.version)?;
+        migration::add_ranges(&mut report);
         Ok(report)
     }
 

@@ -2,18 +2,16 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::assertion::{Assertion, Operand};
-use swelkie_checkers::catalog::{self, Direction, Source, TIME_TO_ALL};
-use swelkie_checkers::set_full::{Resolution, workload_of_latency};
-use swelkie_checkers::{Anomaly, History, Metric, Metrics, Nanos, StaleRead, Validity, Verdict};
-use swelkie_engine::{FaultRecord, FinishedRun};
+use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::catalog::{self, FIRST_SUCCESS, RECOVERY_TIME, Source, TIME_TO_ALL};
+use swelkie_checkers::set_full::read_gap;
+use swelkie_checkers::{Anomaly, History, Metric, StaleRead, TimeRange, Validity, Verdict};
+use swelkie_engine::{FinishedRun, RecoveryKind};
 use swelkie_protocol::text::short;
 use swelkie_store::MESSAGES_PER_OPERATION;
 
-use super::metrics::RECOVERY_TIME;
+use super::times::{Blur, Times};
 use super::{JournalAnalysis, Requirements, circumstances};
-
-const MORE_CLIENTS: &str = "raise --concurrency to 1n, which gives each node a client";
 
 /// Evaluates `assertion` on the metrics of `found`.
 ///
@@ -26,23 +24,16 @@ pub(super) fn check(
     assertion: &Assertion,
     found: &Verdict,
     journal: &JournalAnalysis,
+    times: &Times,
 ) -> Result<(), (Validity, Anomaly)> {
     let Err((validity, mut anomaly)) = assertion.evaluate(&found.metrics) else {
-        if assertion.name() == RECOVERY_TIME {
-            return check_recovery_was_observed(run, requirements, assertion, &found.metrics);
-        }
-        if requirements.has_node_without_client
-            && workload_of_latency(assertion.name()).is_some()
-            && assertion.direction() != Some(Direction::Higher)
-        {
-            return Err(assertion.undecided(format!(
-                "only reads show this latency, and some nodes have no client; {MORE_CLIENTS}"
-            )));
-        }
         return Ok(());
     };
     anomaly.scope.period = circumstances::until(run, run.milestones.end);
     if validity == Validity::Unknown {
+        if let Some(advice) = advise(run, requirements, assertion, found, times) {
+            let _ = write!(anomaly.text, "\nhelp: {advice}");
+        }
         return Err((validity, anomaly));
     }
 
@@ -54,14 +45,6 @@ pub(super) fn check(
 
     let history = &run.history;
     let propagation = journal.propagation.as_ref();
-    let is_upper_bound = assertion.metric().source == Source::Paths
-        && propagation.is_some_and(|paths| paths.source().upper_bounds);
-    if is_upper_bound {
-        return Err(assertion.undecided(
-            "several message fields list the values, and too few reads show which delivers them; \
-             try a higher --rate or --latency",
-        ));
-    }
 
     let mut sentences = Vec::new();
     if let Some(example) = found
@@ -82,8 +65,10 @@ pub(super) fn check(
         let value = history.values.text(value);
         anomaly.value = Some(value.to_owned());
         sentences.push(format!("Value {} took that long", short(value)));
-    } else if assertion.name() == RECOVERY_TIME {
-        sentences.extend(describe_recovery(run, &found.metrics));
+    } else if *assertion.metric() == RECOVERY_TIME
+        && let Some(recovery) = found.metrics.get(assertion.name()).and_then(Metric::range)
+    {
+        sentences.extend(describe_recovery(run, recovery, times));
     } else if assertion.name() == MESSAGES_PER_OPERATION {
         sentences.extend(propagation.and_then(|paths| paths.describe_messages(&found.metrics)));
     }
@@ -93,56 +78,89 @@ pub(super) fn check(
     Err((validity, anomaly))
 }
 
-/// Checks that the reads could have noticed a catch-up that breaks a limit on `time.recovery`.
-///
-/// After a fault that ends early, only the workload's reads show whether a node is behind. If the
-/// node is not read in time, the measured time is zero.
-#[expect(clippy::result_large_err, reason = "a run has few limits")]
-fn check_recovery_was_observed(
+/// Says what would narrow the range that left `assertion` undecided. Returns `None` if the metric
+/// has no range, and the run could not have measured it either.
+fn advise(
     run: &FinishedRun,
     requirements: &Requirements,
     assertion: &Assertion,
-    metrics: &Metrics,
-) -> Result<(), (Validity, Anomaly)> {
-    let Some((limit, fault)) = assertion.limit().zip(FaultRecord::last_ended(&run.faults)) else {
-        return Ok(());
+    found: &Verdict,
+    times: &Times,
+) -> Option<&'static str> {
+    let metric = assertion.metric();
+    let range = match found.metrics.get(assertion.name()) {
+        Some(Metric::Range { range, .. }) => range,
+        None if *metric == RECOVERY_TIME && run.recovery_kind == RecoveryKind::Fixed => {
+            return found
+                .whereabouts
+                .is_empty()
+                .then(|| advise_on_recovery(run));
+        }
+        _ => return None,
     };
-    let (Some(catch_up), Operand::Time(bound)) = (fault.catch_up, limit.operand()) else {
-        return Ok(());
-    };
-    let longest = Metric::Duration(catch_up.at_most.unwrap_or(Nanos::MAX));
-    if fault.end >= run.milestones.healed || limit.holds_for(longest) {
-        return Ok(());
-    }
 
-    // The resolution is the time between the reads of any nodes, but a single node may be behind.
-    let resolution = Resolution::of_workload(run.workload.name(), metrics);
-    let advice = if run.operations_until.is_some() {
-        "let the operations continue after the fault"
-    } else if requirements.has_node_without_client {
-        MORE_CLIENTS
-    } else if !resolution.resolves(bound as Nanos / run.frontends.len() as Nanos) {
-        "try a higher --rate"
-    } else {
-        return Ok(());
+    let gap = read_gap(run.workload.name(), &found.metrics);
+    let blur = match metric.source {
+        Source::Replies => {
+            return Some("some requests timed out; to wait for their replies, raise --rpc-timeout");
+        }
+        Source::Paths => {
+            return Some(
+                "too few reads show which messages deliver the values; raise --rate or --latency",
+            );
+        }
+        _ if *metric == FIRST_SUCCESS => Blur::AfterLoad,
+        Source::Reads if requirements.has_node_without_client => {
+            return Some("some nodes have no client; to give each one, raise --concurrency to 1n");
+        }
+        _ if *metric == RECOVERY_TIME => times.recovery_blur,
+        Source::Reads if gap.is_some_and(|gap| range.upper() > gap) => times.latency_blur,
+        Source::Reads | Source::Traffic | Source::Other => Blur::RareReads,
     };
-    Err(assertion.undecided(format!(
-        "too few reads show when the nodes caught up after {} ({catch_up}); {advice}",
-        short(&fault.name)
-    )))
+    Some(match blur {
+        Blur::RareReads => "the clients' requests were too rare to tell; raise --rate",
+        Blur::AfterLoad => advise_on_recovery(run),
+        Blur::Unanswered => {
+            "a node left reads unanswered, and may have lacked values then; let it answer every read"
+        }
+    })
+}
+
+/// Says why the requests after the load measured a time too coarsely, and what would help.
+fn advise_on_recovery(run: &FinishedRun) -> &'static str {
+    let milestones = &run.milestones;
+    let settled = milestones.settled.unwrap_or(milestones.end);
+    let has_paused = milestones
+        .recovered
+        .is_some_and(|time| time.since(settled) > run.recovery_timeout);
+    let has_waited = run.timed_out.values().any(|request| {
+        milestones
+            .healed
+            .is_some_and(|healed| request.timed_out > healed)
+    });
+
+    if run.operations_until.is_some() {
+        "the schedule stops the reads early; let the operations continue until the time limit"
+    } else if run.recovery_kind == RecoveryKind::Fixed && run.rounds > 0 {
+        "the clients do not read during a fixed recovery; check this limit in a test that has \
+         neither a limit on messages nor --recovery-fixed"
+    } else if has_paused {
+        "the clients stopped reading before the nodes had caught up; raise --recovery"
+    } else if has_waited {
+        "the clients were waiting for a request to time out; lower --rpc-timeout"
+    } else {
+        "the limit lies between two of the clients' requests; choose one outside this range"
+    }
 }
 
 /// Names the fault from whose end `time.recovery` counts, unless it counts from the final heal.
-fn describe_recovery(run: &FinishedRun, metrics: &Metrics) -> Option<String> {
-    let fault = FaultRecord::last_ended(&run.faults)?;
-    let since_fault = fault.catch_up?.at_least;
-    let is_measured = metrics.get(RECOVERY_TIME) == Some(Metric::Duration(since_fault));
-    (is_measured && since_fault > 0).then(|| {
-        format!(
-            "That long after {} ended, a read still lacked a value that had been acknowledged by then",
-            short(&fault.name)
-        )
-    })
+fn describe_recovery(run: &FinishedRun, recovery: TimeRange, times: &Times) -> Option<String> {
+    let mut catch_ups = times.catch_ups.iter();
+    let &(fault, _) = catch_ups.find(|(_, time)| time.at_least == recovery.at_least.max(1))?;
+    let name = short(&run.faults[fault].name);
+    Some(format!(
+        "The nodes took that long to catch up after {name} ended"
+    ))
 }
 
 /// Describes the stale read behind a stable latency, which is the time until every read returns a

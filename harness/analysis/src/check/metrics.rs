@@ -5,13 +5,11 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Metric, Metrics, Phase};
-use swelkie_engine::{EndReason, FaultRecord, FinishedRun, Volume};
+use swelkie_engine::{EndReason, FinishedRun, Volume};
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::progress::{majorities, no_progress};
-
-/// The name of the metric for the time that the nodes took to catch up after the faults.
-pub(super) const RECOVERY_TIME: &str = "time.recovery";
+use super::times::Blame;
 
 /// Nodes count as having stopped gossiping once they have been silent for this long. This is longer
 /// than most gossip intervals. It is shorter than the 2 s for which a live run continues by default
@@ -20,12 +18,12 @@ pub(super) const RECOVERY_TIME: &str = "time.recovery";
 const SILENCE: Duration = Duration::from_millis(1500);
 
 /// Sets the metrics of the network, of the phases of the run, and of the nodes.
-pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
+pub(super) fn set(run: &FinishedRun, blame: &Blame, metrics: &mut Metrics) {
     set_message_counts(run, metrics);
     set_busiest_node(run, metrics);
     set_messages_per_operation(run, metrics);
     set_rate(run, metrics);
-    set_times(run, metrics);
+    set_times(run, blame, metrics);
 
     let crashed: FxHashSet<usize> = run
         .violations
@@ -89,7 +87,7 @@ fn set_busiest_node(run: &FinishedRun, metrics: &mut Metrics) {
 }
 
 /// Returns `true` if the run got to the end of its recovery phase.
-fn has_finished_recovery(run: &FinishedRun) -> bool {
+pub(super) fn has_finished_recovery(run: &FinishedRun) -> bool {
     run.milestones.probed.is_some() || run.end_reason == EndReason::Complete
 }
 
@@ -142,7 +140,7 @@ fn set_rate(run: &FinishedRun, metrics: &mut Metrics) {
     metrics.set("ops.rate", Metric::Number(count as f64 / seconds));
 }
 
-fn set_times(run: &FinishedRun, metrics: &mut Metrics) {
+fn set_times(run: &FinishedRun, blame: &Blame, metrics: &mut Metrics) {
     for (name, quantile) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
         let lateness = Metric::Duration(run.traffic.lateness(quantile));
         metrics.set(format!("harness.lateness.{name}"), lateness);
@@ -152,18 +150,10 @@ fn set_times(run: &FinishedRun, metrics: &mut Metrics) {
     if let Some(zero) = milestones.zero {
         metrics.set("time.startup", Metric::Duration(zero.nanos()));
     }
-    if let Some(since_heal) = milestones.recovery_time() {
-        // The faults may have ended, and the nodes have caught up, long before the final heal.
-        let last_fault = FaultRecord::last_ended(&run.faults);
-        let catch_up = last_fault.and_then(|fault| fault.catch_up);
-        let since_fault = catch_up.map_or(0, |catch_up| catch_up.at_least);
-        let longer = since_fault.max(since_heal.as_nanos() as u64);
-        metrics.set(RECOVERY_TIME, Metric::Duration(longer));
-    }
-    if let Some(time) = majorities::longest_outage(run) {
-        metrics.set("time.longest-outage", Metric::Duration(time));
+    if let Some(time) = majorities::longest_outage(run, blame) {
+        metrics.set("time.longest-outage", Metric::within(time));
     }
     if let Some(time) = no_progress::time_to_first_success(run) {
-        metrics.set("time.first-success", Metric::Duration(time));
+        metrics.set("time.first-success", Metric::within(time));
     }
 }

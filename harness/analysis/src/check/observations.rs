@@ -9,7 +9,8 @@ use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::set::Whereabouts;
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, Class, Metrics, MissingValue, Phase, Verdict, ViolationKind, Warning,
+    Anomaly, AnomalyKind, Class, Metrics, MissingValue, Phase, TimeRange, Verdict, ViolationKind,
+    Warning,
 };
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_protocol::Time;
@@ -17,6 +18,7 @@ use swelkie_protocol::Time;
 use super::nodes::exits;
 use super::progress::unanswered::{self, Ignored};
 use super::ruling::Gaps;
+use super::times::{self, Blame};
 use super::traffic::violations;
 use super::{
     JournalAnalysis, OwnChecks, Requirements, circumstances, external, limits, metrics,
@@ -47,6 +49,8 @@ pub(super) struct Observations {
     /// never started.
     pub of_workload: Option<Range<usize>>,
     pub journal: JournalAnalysis,
+    /// See [`CheckResult::catch_ups`](super::CheckResult::catch_ups).
+    pub catch_ups: Vec<(usize, TimeRange)>,
 }
 
 impl Observations {
@@ -58,6 +62,7 @@ impl Observations {
         analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
     ) -> Observations {
         let has_started = run.milestones.zero.is_some();
+        let blame = Blame::new(run);
 
         // What a node reports comes first, because it is closer to the bug than its consequences.
         let mut found = check_node_assertions(run)
@@ -68,12 +73,12 @@ impl Observations {
 
         let mut of_workload = None;
         if has_started {
-            let checked = workload::check(run, requirements);
+            let checked = workload::check(run, requirements, &blame);
             let first = found.anomalies.len();
             of_workload = Some(first..first + checked.own_count);
             found = found.merge(checked.verdict);
         }
-        metrics::set(run, &mut found.metrics);
+        metrics::set(run, &blame, &mut found.metrics);
         let ignored = unanswered::find(run);
         unanswered::set_metric(run, &ignored, &mut found);
 
@@ -93,9 +98,11 @@ impl Observations {
         // Analyze the journal before checking the `--assert` limits, which may refer to the metrics
         // of propagation.
         let journal = analyze(&found);
+        let propagation = journal.propagation.as_ref();
+        let times = times::measure(run, requirements, propagation, &blame, &mut found);
         let is_measured = has_started && run.end_reason != EndReason::SafetyViolated;
         if is_measured {
-            if let Some(propagation) = &journal.propagation {
+            if let Some(propagation) = propagation {
                 propagation.set_metrics(
                     &found.whereabouts,
                     run.workload.audiences(),
@@ -105,7 +112,7 @@ impl Observations {
             }
             for assertion in &requirements.assertions {
                 if let Err((validity, anomaly)) =
-                    limits::check(run, requirements, assertion, &found, &journal)
+                    limits::check(run, requirements, assertion, &found, &journal, &times)
                 {
                     found.add_anomaly(validity, anomaly);
                 }
@@ -148,6 +155,7 @@ impl Observations {
             model_remark,
             of_workload,
             journal,
+            catch_ups: times.catch_ups,
         }
     }
 }

@@ -6,14 +6,13 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{
-    AnomalyKind, Class, Validity, Verdict, availability, coverage, set_full, stats,
-};
+use swelkie_checkers::{AnomalyKind, Class, Validity, Verdict, availability, coverage, stats};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_workloads::progress::is_success;
 use swelkie_workloads::progress::with_revealed;
 
 use super::progress::{no_progress, stopped_answering};
+use super::times::Blame;
 use super::{Requirements, circumstances};
 
 /// The result of [`check`].
@@ -24,7 +23,11 @@ pub(super) struct WorkloadCheck {
 }
 
 /// Checks the history of a run whose workload has started.
-pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadCheck {
+pub(super) fn check(
+    run: &FinishedRun,
+    requirements: &Requirements,
+    blame: &Blame,
+) -> WorkloadCheck {
     let mut checked = run.workload.check(&run.history);
     if let Some(record) = &run.progress {
         checked = with_revealed(checked, &record.revealed);
@@ -56,14 +59,13 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     {
         verdict.add_anomaly(Validity::Invalid, stall);
     }
-    verdict.metrics.0.extend(stats::metrics(&run.history).0);
 
-    // If the schedule ends the operations early, discard the latencies. They are measured up to the
-    // last read that lacks a value. If the reads stop while a fault still holds the value back, the
-    // latencies come out too short.
-    if run.operations_until.is_some() {
-        set_full::discard_latencies(run.workload.name(), &mut verdict.metrics);
-    }
+    // A timeout counts toward the latency, unless a fault may have caused it.
+    let statistics = stats::metrics_with_stalls(&run.history, |operation| {
+        let is_affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
+        !is_affected && !blame.was_disturbed(operation.invoked, operation.end_time())
+    });
+    verdict.metrics.0.extend(statistics.0);
     WorkloadCheck { verdict, own_count }
 }
 

@@ -7,7 +7,8 @@ use swelkie_workloads::registry::{self, Options};
 
 use super::reader::read;
 
-/// Returns the [lag](logs::lags) of each send of a `kafka` run, with its operation index.
+/// Returns the time until a poll first returned each send of a `kafka` run, with its operation
+/// index. That is the upper end of its [lag](logs::lags).
 ///
 /// Returns `None` for other workloads, or if the history is unreadable or truncated.
 #[must_use]
@@ -17,5 +18,9 @@ pub fn lags(archive: &Archive) -> Option<Vec<(usize, Option<Nanos>)>> {
         return None;
     }
     let history = read(&mut archive.history_file().ok()?, &*workload).ok()?;
-    Some(logs::lags(&history))
+    let lags = logs::lags(&history).into_iter();
+    Some(
+        lags.map(|(send, lag)| (send, lag.and_then(|lag| lag.at_most)))
+            .collect(),
+    )
 }

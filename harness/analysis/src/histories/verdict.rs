@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Verdict, coverage, stats,
+    Anomaly, AnomalyKind, Operation, Outcome, Phase, Validity, Verdict, coverage, stats,
     transactions,
 };
 use swelkie_workloads::recorded::Schema;
@@ -121,7 +121,7 @@ fn is_ok(operation: &Operation) -> bool {
 fn remove_placeholders(recording: &Recording, verdict: &mut Verdict) {
     if recording.history.untimed {
         let metrics = &mut verdict.metrics.0;
-        metrics.retain(|_, metric| !matches!(metric, Metric::Duration(_)));
+        metrics.retain(|_, metric| metric.range().is_none());
         metrics.remove("ops.rate");
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use swelkie_checkers::set::{Audiences, Presence, Whereabouts};
 use swelkie_checkers::{Metric, Metrics, Nanos, ValueId};
 use swelkie_store::report::RouteDoubt;
@@ -56,6 +57,8 @@ pub(super) struct Arrivals {
     /// For each value, the deliveries from nodes and services to a node that already had it. Empty
     /// if the journal is incomplete.
     redundant: Vec<u32>,
+    /// For each cell whose value reached several incarnations of a node, the first delivery to each.
+    by_incarnation: FxHashMap<usize, Vec<Nanos>>,
     pub reads: Appearances,
     /// For each endpoint, the times at which its latest read request was sent and delivered.
     latest_reads: Vec<Option<(Nanos, Nanos)>>,
@@ -123,6 +126,7 @@ impl Arrivals {
             cells: vec![0; cells],
             in_flight_micros: vec![0; cells],
             redundant: vec![0; values],
+            by_incarnation: FxHashMap::default(),
             reads,
             latest_reads: vec![None; endpoints.names.len()],
             on_demand: 0,
@@ -139,12 +143,23 @@ impl Arrivals {
         self.latest_reads[node as usize] = Some((sent, delivered));
     }
 
-    /// Records the delivery of a value. Returns `true` if it is new to the recipient.
-    pub(super) fn record(&mut self, delivery: &Delivery, value: ValueId) -> bool {
+    /// Records the delivery of a value to an incarnation that `started` at that time. Returns `true`
+    /// if the value is new to the recipient.
+    pub(super) fn record(&mut self, delivery: &Delivery, value: ValueId, started: Nanos) -> bool {
         let dest = delivery.dest as usize;
         let cell = self.cell(value, dest);
         let read = self.reads.get(value, dest);
         if let Some(earlier) = self.first_arrival(value, dest) {
+            if earlier < started {
+                let times = self
+                    .by_incarnation
+                    .entry(cell)
+                    .or_insert_with(|| vec![earlier]);
+                if times.last().is_some_and(|&last| last < started) {
+                    times.push(delivery.delivered);
+                }
+            }
+
             let brings_it_back = read.is_some_and(|read| {
                 earlier < read.lacked && (read.lacked..=read.returned).contains(&delivery.delivered)
             });
@@ -229,6 +244,20 @@ impl Arrivals {
     /// Returns the time at which the value first arrived at the endpoint.
     pub(super) fn first_arrival(&self, value: ValueId, endpoint: usize) -> Option<Nanos> {
         (self.cells[self.cell(value, endpoint)] >> HOP_BITS).checked_sub(1)
+    }
+
+    /// Returns the first delivery of `value` to each incarnation of `node` that got it, in order.
+    pub(super) fn deliveries(&self, value: ValueId, node: usize) -> impl Iterator<Item = Nanos> {
+        let several = self.by_incarnation.get(&self.cell(value, node));
+        let only = self
+            .first_arrival(value, node)
+            .filter(|_| several.is_none());
+        several.into_iter().flatten().copied().chain(only)
+    }
+
+    /// Returns `false` if the journal omits the deliveries of values that had arrived before.
+    pub(super) fn has_all_deliveries(&self) -> bool {
+        !self.redundant.is_empty()
     }
 
     /// Returns the latest of all first arrivals.

@@ -193,7 +193,23 @@ impl Propagation {
         if !self.skipped {
             self.arrivals
                 .set_metrics(whereabouts, &self.added, audiences, prefix, metrics);
+            self.source.mark_upper_bounds(metrics);
         }
+    }
+
+    /// Returns `true` if [`Propagation::deliveries`] can be relied on.
+    pub(crate) fn has_all_deliveries(&self) -> bool {
+        !self.skipped && self.arrivals.has_all_deliveries()
+    }
+
+    /// Returns `true` if a value may have arrived before its delivery, in a field that was not followed.
+    pub(crate) fn has_upper_bounds(&self) -> bool {
+        self.source.upper_bounds
+    }
+
+    /// Returns the first delivery of `value` to each incarnation of `node` that got it, in order.
+    pub(crate) fn deliveries(&self, value: ValueId, node: usize) -> impl Iterator<Item = Nanos> {
+        self.arrivals.deliveries(value, node)
     }
 
     /// Returns `true` unless [`Path::losses`] was truncated because there were too many drops.

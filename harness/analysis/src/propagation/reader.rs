@@ -454,18 +454,19 @@ impl Observer for PropagationReader<'_> {
             delivered: at.time,
         };
 
+        let incarnations = &self.endpoints.incarnations[message.dest as usize];
+        let started = incarnations.last().copied().unwrap_or(0);
         let mut has_new_value = false;
         for &value in &message.values {
-            has_new_value |= self.arrivals.record(&delivery, value);
+            has_new_value |= self.arrivals.record(&delivery, value, started);
         }
         if has_new_value && message.src.is_some() {
             self.message_counts.with_new_values += 1;
         }
 
-        let incarnation = self.endpoints.incarnations[message.dest as usize].len();
         for leg in &message.legs {
             self.traces
-                .on_deliver(leg, &message.sender, &delivery, incarnation);
+                .on_deliver(leg, &message.sender, &delivery, incarnations.len());
         }
     }
 

@@ -282,7 +282,10 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
     Some(ProgramRun {
         reached_all,
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
-        median_time: report.time_to_all(None, "p50"),
+        median_time: report
+            .time_to_all(None, "p50")
+            .and_then(|time| time.at_most)
+            .map(Duration::from_nanos),
         is_spreading: !values.is_complete() && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
         wait,

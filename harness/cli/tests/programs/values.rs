@@ -155,7 +155,8 @@ fn time_that_may_be_too_long_fails_no_limit() {
     });
 
     let report = run.report_unchecked();
-    assert_eq!(report.propagation_qualifier(), "at most ");
+    let slowest = report.time_to_all(None, "max").unwrap();
+    assert!(slowest.to_string().starts_with("at most "), "{slowest}");
     assert_eq!(report.validity, Validity::Unknown);
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::set::CatchUp;
+use swelkie_checkers::TimeRange;
 use swelkie_faults::{FaultKind, Origin, Scope};
 use swelkie_protocol::text::counted;
 use swelkie_protocol::{Damage, FailedCall, Intact, Time};
@@ -46,10 +46,14 @@ pub struct FaultRecord {
     #[serde(skip)]
     pub affected_nodes: BTreeSet<usize>,
     /// The time that the nodes took to catch up after the fault's end, if the workload spreads values.
+    /// The check of the run sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub catch_up: Option<CatchUp>,
+    pub catch_up: Option<TimeRange>,
     /// `true` for a link fault.
     pub on_links: bool,
+    /// `true` if the fault lets nothing through, as a partition or a kill does.
+    #[serde(skip)]
+    pub is_blocking: bool,
     /// `true` if the schedule allows the fault to have no effect.
     #[serde(skip)]
     pub optional: bool,
@@ -79,19 +83,24 @@ impl FaultRecord {
             affected: 0,
             affected_nodes: BTreeSet::new(),
             catch_up: None,
+            is_blocking: false,
             optional: false,
             is_unfired: false,
             notes: Vec::new(),
         }
     }
 
-    /// Returns the fault that ended last, among the `faults` that affected something.
+    /// Returns the first of `faults` whose catch-up determines the `recovery` time of their run.
     #[must_use]
-    pub fn last_ended(faults: &[FaultRecord]) -> Option<&FaultRecord> {
-        faults
-            .iter()
-            .filter(|fault| fault.affected > 0 && fault.end.is_some())
-            .max_by_key(|fault| fault.end)
+    pub fn slowest(faults: &[FaultRecord], recovery: TimeRange) -> Option<&FaultRecord> {
+        // Go by the lower end, because only that proves a delay. If it is 0, use the upper end.
+        let key = |time: TimeRange| match recovery.at_least {
+            0 => time.upper(),
+            _ => time.at_least,
+        };
+        let longest = key(recovery);
+        let mut faults = faults.iter();
+        faults.find(|fault| longest > 0 && fault.catch_up.map(key) == Some(longest))
     }
 
     /// Returns `true` if the fault was active at any time from `since` to `until`, inclusive.

@@ -105,10 +105,10 @@ fn run_properties(report: &Report) -> Properties {
         .into_iter()
         .map(|(name, value)| (name.to_owned(), attribute_text(&value)))
         .collect();
-    for (name, metric) in &report.metrics.0 {
-        if is_key_metric(name) {
-            properties.push((attribute_text(name), metric.as_f64().to_string()));
-        }
+    let mut metrics = report.metrics.clone();
+    metrics.0.retain(|name, _| is_key_metric(name));
+    for (name, metric) in metrics.numbers() {
+        properties.push((attribute_text(&name), metric.as_f64().to_string()));
     }
     properties.sort();
     properties

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use swelkie_checkers::Validity;
 use swelkie_checkers::assertion::{Assertion, Operand};
 use swelkie_checkers::catalog::{STABLE_LATENCY, TIME_TO_ALL};
 use swelkie_checkers::{Nanos, ValueId};
@@ -104,7 +105,9 @@ fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<Latenc
     let Operand::Time(nanos) = limit.operand() else {
         return None;
     };
-    if limit.is_lower_bound() || limit.holds_for(report.metrics.get(assertion.name())?) {
+    if limit.is_lower_bound()
+        || limit.judge(report.metrics.get(assertion.name())?) != Validity::Invalid
+    {
         return None;
     }
 

@@ -62,9 +62,8 @@ pub(crate) struct PropagationHeader {
 fn describe_timing(report: &Report) -> Option<String> {
     let prefix = format!("{}.propagation", report.spec.workload());
     let metrics = &report.metrics;
-    let qualifier = report.propagation_qualifier();
     Some(format!(
-        "{} reached {} (median {qualifier}{}, slowest {qualifier}{})",
+        "{} reached {} (median {}, slowest {})",
         grouped(metrics.count_of(&format!("{prefix}.reached-all"))),
         report.describe_recipients(),
         metrics.get(&format!("{prefix}.time-to-all.p50"))?,

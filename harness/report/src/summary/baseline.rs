@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_checkers::assertion::format_change;
-use swelkie_checkers::catalog;
+use swelkie_checkers::{Metric, TimeRange, catalog};
 use swelkie_protocol::text::{counted, excerpt, list, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit};
@@ -103,14 +103,17 @@ fn describe(figure: &FigureChange) -> String {
     match percentage(figure) {
         Some(change) => format!("{label} {change}"),
         None => format!(
-            "{label} from {} to {}",
-            format_value(figure.baseline, figure.unit),
-            format_value(figure.current, figure.unit)
+            "{label} was {} and is now {}",
+            format_value(figure.baseline, figure.baseline_range, figure.unit),
+            format_value(figure.current, figure.current_range, figure.unit)
         ),
     }
 }
 
 fn percentage(figure: &FigureChange) -> Option<String> {
+    if figure.baseline_range.or(figure.current_range).is_some() {
+        return None;
+    }
     format_change(figure.baseline?, figure.current?)
 }
 
@@ -118,7 +121,11 @@ fn label(figure: &FigureChange) -> String {
     catalog::label(&figure.metric).unwrap_or_else(|| excerpt(&figure.metric, MAX_NAME))
 }
 
-fn format_value(value: Option<f64>, unit: Unit) -> String {
+fn format_value(value: Option<f64>, range: Option<TimeRange>, unit: Unit) -> String {
+    if let Some(range) = range {
+        return range
+            .format(|nanos| format_value(Some(Metric::Duration(nanos).as_f64()), None, unit));
+    }
     match (value, unit) {
         (None, _) => "–".to_owned(),
         (Some(number), Unit::Number) => three_digits(number),
@@ -143,8 +150,8 @@ pub fn overview(changes: &Changes) -> Overview {
             rows.push(vec![
                 std::mem::take(&mut name),
                 label(figure),
-                format_value(figure.baseline, figure.unit),
-                format_value(figure.current, figure.unit),
+                format_value(figure.baseline, figure.baseline_range, figure.unit),
+                format_value(figure.current, figure.current_range, figure.unit),
                 percentage(figure).unwrap_or_default(),
                 remark(figure).to_owned(),
             ]);

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use swelkie_analysis::warnings::Coverage;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::catalog::{MEDIAN, TIME_TO_REPLY};
 use swelkie_checkers::node_assertions::EVALUATED;
-use swelkie_checkers::set_full::Resolution;
 use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Rate};
@@ -371,13 +369,12 @@ fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
     }
 
     let name = format!("{workload}.propagation.time-to-all");
-    let qualifier = report.propagation_qualifier();
     if let Some(overall) = quantiles(metrics, &name) {
-        facts.push(("propagation", format!("{qualifier}{overall}{suffix}")));
+        facts.push(("propagation", format!("{overall}{suffix}")));
     }
     for priority in PRIORITIES.map(Priority::as_str) {
         if let Some(text) = quantiles(metrics, &format!("{name}.{priority}")) {
-            facts.push((priority, format!("{qualifier}{text}")));
+            facts.push((priority, text));
         }
     }
 }
@@ -391,45 +388,16 @@ fn add_stable_latency(facts: &mut Vec<SummaryLine>, metrics: &Metrics, workload:
     if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
         return;
     }
-    let Some(overall) = stable_latency(metrics, &format!("{workload}.stable-latency")) else {
+    let Some(overall) = quantiles(metrics, &format!("{workload}.stable-latency")) else {
         return;
     };
 
-    facts.push(("stable after", overall));
+    facts.push(("stable after", format!("{overall}, as far as reads show")));
     for priority in PRIORITIES {
         let name = priority.as_str();
-        if let Some(text) = stable_latency(metrics, &format!("{workload}.stable-latency.{name}")) {
+        if let Some(text) = quantiles(metrics, &format!("{workload}.stable-latency.{name}")) {
             facts.push((name, text));
         }
-    }
-}
-
-/// Formats the stable latency `name`, without the quantiles that reads were too rare to measure.
-/// It is a lower bound, because a value may be missing for a while after the last read that lacks it.
-fn stable_latency(metrics: &Metrics, name: &str) -> Option<String> {
-    if is_measured(metrics, &format!("{name}.p50")) {
-        return Some(format!("at least {}", quantiles(metrics, name)?));
-    }
-
-    let max = format!("{name}.max");
-    let longest = metrics.get(&max)?;
-    if is_measured(metrics, &max) {
-        Some(format!(
-            "at least {longest} (max); the clients' reads cannot measure the median"
-        ))
-    } else {
-        Some(format!(
-            "not measured, because {}",
-            Resolution::of(name, metrics)?
-        ))
-    }
-}
-
-/// Returns `true` if the metric `name`, a stable latency, is no shorter than the gap between reads.
-fn is_measured(metrics: &Metrics, name: &str) -> bool {
-    match (Resolution::of(name, metrics), metrics.get(name)) {
-        (Some(resolution), Some(Metric::Duration(latency))) => resolution.resolves(latency),
-        _ => false,
     }
 }
 
@@ -454,8 +422,7 @@ fn describe_paths(report: &Report) -> String {
     text
 }
 
-/// Adds the time until the final reads converged. That is an upper bound on the time that the nodes
-/// needed, because they may have caught up during a pause between the reads.
+/// Adds the longest time that the nodes took to catch up.
 fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let round_count = report.metrics.count_of("recovery.rounds");
     // Transactions have final reads too, but nothing requires those to agree.
@@ -472,23 +439,13 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
         "the time limit"
     };
 
-    // `time.recovery` is the longer of two times, which count from different moments.
-    if let Some(since_heal) = report.milestones.recovery_time()
-        && let Some(fault) = FaultRecord::last_ended(&report.faults)
-        && let Some(catch_up) = fault.catch_up
-        && Duration::from_nanos(catch_up.at_least) > since_heal
-    {
-        facts.push((
-            "caught up",
-            format!("{catch_up} after {} ended", safe(&fault.name)),
-        ));
-        return;
-    }
-
-    let text = match report.metrics.get("time.recovery") {
-        Some(Metric::Duration(0)) if report.faults.is_empty() => format!("as soon as {start}"),
-        Some(Metric::Duration(0)) => format!("no later than {start}"),
-        Some(duration) => format!("at most {duration} after {start}"),
+    let text = match report.metrics.get("time.recovery").and_then(Metric::range) {
+        Some(time) => match FaultRecord::slowest(&report.faults, time) {
+            Some(fault) => format!("{time} after {} ended", safe(&fault.name)),
+            None if time.upper() > 0 => format!("{time} after {start}"),
+            None if report.faults.is_empty() => format!("as soon as {start}"),
+            None => format!("no later than {start}"),
+        },
         // Say nothing if the run is valid although its reads never converged. The checker has then
         // accepted that some replica still lacked data at the end, so "not within" would wrongly
         // suggest a failure.
@@ -506,8 +463,10 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
 /// Formats the quantiles of a distribution, such as
 /// `81.2 ms (median), 402 ms (99th percentile), 1.40 s (max)`.
 fn quantiles(metrics: &Metrics, name: &str) -> Option<String> {
-    if metrics.get(&format!("{name}.max"))? == Metric::Duration(0) {
-        return Some("0 s".to_owned());
+    // Give one figure if the distribution shows no time that is above zero for certain.
+    let max = metrics.get(&format!("{name}.max"))?;
+    if max.range()?.at_least == 0 && metrics.get(&format!("{name}.{MEDIAN}")) == Some(max) {
+        return Some(max.to_string());
     }
 
     let mut parts = Vec::new();

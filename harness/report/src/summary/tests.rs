@@ -425,7 +425,7 @@ fn recovery_says_from_when_it_counts() {
     ] {
         report.faults = vec![FaultRecord {
             end: Some(Time(3000 * MS)),
-            catch_up: Some(swelkie_checkers::set::CatchUp {
+            catch_up: Some(swelkie_checkers::TimeRange {
                 at_least: at_least * MS,
                 at_most: Some(3050 * MS),
             }),

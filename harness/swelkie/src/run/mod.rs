@@ -200,6 +200,9 @@ fn execute_and_check(
     let mut execution = drive::execute(config, resolved, &mut store, watcher)?;
     let schedule = verdict::annotated_schedule(resolved, &execution.outcome);
     let checked = verdict::check(resolved, &mut execution, &store, &schedule, watcher);
+    for &(fault, time) in &checked.catch_ups {
+        execution.outcome.faults[fault].catch_up = Some(time);
+    }
     Ok(CheckedRun {
         store,
         execution,

@@ -103,6 +103,7 @@ fn run_json(run: &RunResult) -> Value {
         entry["anomalies"] = json!(summary.anomalies);
         entry["metrics"] = json!(summary.metrics);
         entry["figures"] = json!(summary.figures);
+        entry["metrics_version"] = summary.metrics_version.into();
         if summary.still_sending {
             entry["still_sending"] = true.into();
         }

@@ -159,6 +159,9 @@ pub struct RunSummary {
     /// The metrics that a baseline records.
     #[serde(default)]
     pub figures: Metrics,
+    /// See [`Report::metrics_version`].
+    #[serde(default)]
+    pub metrics_version: u32,
     /// `true` if the messages per operation are only a lower bound. See [`Report::still_sending`].
     pub still_sending: bool,
     /// The number of client operations.
@@ -312,6 +315,7 @@ impl RunSummary {
             maelstrom_rejections,
             metrics: tracked_values(&report, test),
             figures: select_figures(&report, &test.spec),
+            metrics_version: report.metrics_version,
             still_sending: report.still_sending,
             operations,
             served_requests,
@@ -338,8 +342,7 @@ pub(super) fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Returns the values in `report` of the metrics that the results of `test` show. Leaves out a
-/// value that was measured too coarsely to compare with its limit.
+/// Returns the values in `report` of the metrics that the results of `test` show.
 fn tracked_values(report: &Report, test: &TestCase) -> Metrics {
     // Report no metrics for a run that stopped at a violation, because the limits apply to a run of
     // full length.
@@ -350,13 +353,6 @@ fn tracked_values(report: &Report, test: &TestCase) -> Metrics {
         .into_iter()
         .filter_map(|tracked| {
             let value = report.metrics.get(&tracked.name)?;
-            if let Some(limit) = tracked.limit
-                && limit
-                    .insufficient_resolution(&tracked.name, &report.metrics)
-                    .is_some()
-            {
-                return None;
-            }
             Some((tracked.name, value))
         });
     Metrics(values.collect())

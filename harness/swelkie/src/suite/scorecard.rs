@@ -39,6 +39,8 @@ struct Score {
 enum Shortfall {
     NotMet,
     NotMeasured,
+    /// The time is a range, of which only a part meets the limit.
+    Undecided,
 }
 
 /// Returns the scorecard, with a row for each metric of each test. Returns `None` if it would add
@@ -87,6 +89,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
             let remark = match score.shortfall {
                 Some(Shortfall::NotMet) => "not met",
                 Some(Shortfall::NotMeasured) => "not measured",
+                Some(Shortfall::Undecided) => "undecided",
                 None => "",
             };
             row.push(remark.to_owned());
@@ -191,7 +194,12 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
         // latency.
         (None, Some(value)) if value.as_f64() == 0.0 => return None,
         (None, Some(_)) => None,
-        (Some(limit), Some(value)) if !limit.holds_for(value) => Some(Shortfall::NotMet),
+        (Some(limit), Some(value)) if limit.judge(value) == Validity::Invalid => {
+            Some(Shortfall::NotMet)
+        }
+        (Some(limit), Some(value)) if limit.judge(value) == Validity::Unknown => {
+            Some(Shortfall::Undecided)
+        }
         (Some(_), _) if summaries().all(|run| run.metrics.get(&metric.name).is_some()) => None,
         (Some(_), _) => Some(Shortfall::NotMeasured),
     };
@@ -224,6 +232,9 @@ fn format_value(value: Metric, limit: Option<Limit>) -> String {
         // Use milliseconds unless the duration is between 0 and 1 ms, where they would be too
         // coarse.
         (None, Metric::Duration(0 | 1_000_000..)) => format!("{} ms", three_digits(value.as_f64())),
+        (None, Metric::Range { range, .. }) => {
+            range.format(|nanos| format_value(Metric::Duration(nanos), None))
+        }
         (None, _) => value.to_string(),
     }
 }

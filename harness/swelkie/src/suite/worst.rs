@@ -4,10 +4,11 @@
 //! operations to succeed. Without assertions, it tracks the messages per operation and, if its
 //! workload spreads values, the maximum stable latency.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::{Limit, Operand};
+use swelkie_checkers::{Metric, Validity};
 use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::RunResult;
@@ -56,13 +57,14 @@ impl TrackedMetric {
     }
 
     /// Returns a key by which worse values are greater.
-    fn badness(&self, value: Metric) -> (bool, f64) {
+    fn badness(&self, value: Metric) -> (Option<Reverse<Validity>>, [f64; 2]) {
         // Under `==` and `!=`, the value that breaks the limit need not be an extreme one.
-        let breaks_limit = self.limit.is_some_and(|limit| !limit.holds_for(value));
+        let verdict = self.limit.map(|limit| Reverse(limit.judge(value)));
+        let [low, high] = value.ends();
         if self.limit.is_some_and(Limit::is_lower_bound) {
-            (breaks_limit, -value.as_f64())
+            (verdict, [-low, -high])
         } else {
-            (breaks_limit, value.as_f64())
+            (verdict, [high, low])
         }
     }
 }

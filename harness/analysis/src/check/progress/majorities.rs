@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use swelkie_checkers::excuses::CircumstanceKind;
-use swelkie_checkers::{Nanos, Operation, Phase};
+use swelkie_checkers::{Nanos, Operation, Phase, TimeRange};
 use swelkie_engine::{FinishedRun, Quorum};
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_protocol::{NodeId, Time};
@@ -19,6 +19,7 @@ use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::progress::is_success;
 
 use crate::check::list_nodes;
+use crate::check::times::Blame;
 
 /// The maximum number of candidate majorities that are tracked at a time. Finding a connected
 /// majority is the clique problem, so we do not try them all, and may underestimate an outage of a
@@ -44,46 +45,89 @@ struct Window {
 
 /// Returns the length of the longest outage, or `None` if the main phase had no requests, the
 /// membership was not fixed, or no majority was ever untouched by faults.
-pub(crate) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
+pub(in crate::check) fn longest_outage(run: &FinishedRun, blame: &Blame) -> Option<TimeRange> {
     main_requests(run).next()?;
     if !run.membership.is_fixed() {
         return None;
     }
 
-    let successes = successes(run);
-    let windows = windows_of(run);
-    let outages = windows
+    // A request that could not reach a running node says nothing about the cluster.
+    let requests: Vec<&Operation> = super::requests(run)
+        .filter(|&(index, request)| {
+            request.phase == Phase::Main && !blame.was_out_of_reach(index, request)
+        })
+        .map(|(_, request)| request)
+        .collect();
+    let longest_wait = requests
         .iter()
-        .flat_map(|window| gaps(&window.period, &successes));
-    let demand = Demand::new(run);
-    outages
-        .map(|outage| outage.end.saturating_sub(demand.first_from(outage.start)))
-        .max()
+        .map(|request| length(&wait(run, request)))
+        .max();
+
+    let successes = successes(run);
+    let mut longest = None;
+    for Window { period, majority } in windows_of(run) {
+        let earliest = period.start.saturating_sub(longest_wait.unwrap_or(0));
+        let first = requests.partition_point(|request| request.invoked < earliest);
+        let waits = requests[first..]
+            .iter()
+            .take_while(|request| request.invoked < period.end)
+            .filter(|request| majority.contains(&request.node))
+            .map(|request| wait(run, request));
+
+        let demand = Demand::new(waits);
+        let outages = gaps(&period, &successes).map(|gap| demand.outage(&gap));
+        longest = outages.chain(longest).reduce(TimeRange::max);
+    }
+    longest
 }
 
-/// The times at which the clients were waiting for a reply. An outage begins only once a client has
-/// asked for something.
+/// Returns the period in which the client of `request` was waiting for its reply.
+fn wait(run: &FinishedRun, request: &Operation) -> Range<Nanos> {
+    request.invoked..request.completed.unwrap_or(run.milestones.end.nanos())
+}
+
+/// The times at which the clients were waiting for a reply from a majority. An outage begins only
+/// once a client has asked for something.
 struct Demand {
-    /// For each request, its invocation and the latest end of it or of any earlier request.
-    requests: Vec<Range<Nanos>>,
+    /// Periods that are sorted, and do not overlap.
+    periods: Vec<Range<Nanos>>,
 }
 
 impl Demand {
-    fn new(run: &FinishedRun) -> Demand {
-        let mut requests = Vec::new();
-        let mut latest_end = 0;
-        for request in main_requests(run) {
-            latest_end = latest_end.max(request.completed.unwrap_or(Nanos::MAX));
-            requests.push(request.invoked..latest_end);
+    /// Merges the `waits`, which must be sorted by their start.
+    fn new(waits: impl Iterator<Item = Range<Nanos>>) -> Demand {
+        let mut periods: Vec<Range<Nanos>> = Vec::new();
+        for wait in waits {
+            match periods.last_mut() {
+                Some(last) if wait.start <= last.end => last.end = last.end.max(wait.end),
+                _ => periods.push(wait),
+            }
         }
-        Demand { requests }
+        Demand { periods }
     }
 
-    /// Returns the first moment from `time` on at which a client had a request, or [`Nanos::MAX`].
-    fn first_from(&self, time: Nanos) -> Nanos {
-        let next = self.requests.partition_point(|request| request.end <= time);
-        let request = self.requests.get(next);
-        request.map_or(Nanos::MAX, |request| request.start.max(time))
+    /// Returns the length of the outage in a `gap` between two successes.
+    fn outage(&self, gap: &Range<Nanos>) -> TimeRange {
+        let first = self
+            .periods
+            .partition_point(|period| period.end <= gap.start);
+        let last = self
+            .periods
+            .partition_point(|period| period.start <= gap.end);
+        let periods = self.periods.get(first..last).unwrap_or_default();
+        let (Some(earliest), Some(latest)) = (periods.first(), periods.last()) else {
+            return TimeRange::exact(0);
+        };
+        let at_most = gap.end - earliest.start.max(gap.start);
+
+        // The cluster may have been ready as soon as the last refused request was over, so the time
+        // until a client asked again is uncertain.
+        let idle = match periods {
+            _ if latest.end < gap.end => gap.end - latest.end,
+            [.., previous, _] => latest.start - previous.end,
+            _ => 0,
+        };
+        TimeRange::new(at_most - idle, at_most)
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, CauseKind, Class, MAX_EXAMPLES, Nanos, Operation, Outcome,
+    Anomaly, AnomalyKind, CauseKind, Class, MAX_EXAMPLES, Operation, Outcome, TimeRange,
 };
 use swelkie_engine::{FaultRecord, FinishedRun, ProgressRecord};
 use swelkie_faults::Origin;
@@ -88,31 +88,29 @@ fn was_silent(record: &ProgressRecord) -> bool {
     })
 }
 
-/// Returns the time from the final heal until the first success of an operation invoked since. If
-/// the cluster was ready before the first such operation was invoked, as with `--recovery-fixed`,
-/// that idle time does not count.
-pub(crate) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
+/// Returns the time from the final heal until the cluster served a new request. It was ready at
+/// some point between the last request that failed and the first one that succeeded.
+pub(crate) fn time_to_first_success(run: &FinishedRun) -> Option<TimeRange> {
     // Client programs send no probes, so they may have invoked nothing since the heal.
     if run.client_programs {
         return None;
     }
 
     let healed = run.milestones.healed?.nanos();
-    let settled = run.milestones.settled?.nanos();
-
-    let since_heal: Vec<&Operation> = requests(run)
-        .map(|(_, operation)| operation)
+    let operations = requests(run).map(|(_, operation)| operation);
+    let (served, failed): (Vec<&Operation>, Vec<&Operation>) = operations
         .filter(|operation| operation.invoked >= healed)
-        .collect();
-    let first_success = since_heal
-        .iter()
-        .filter(|operation| is_success(operation, &*run.workload))
-        .filter_map(|operation| operation.completed)
-        .min()?;
+        .partition(|operation| is_success(operation, &*run.workload));
+    let first = served
+        .into_iter()
+        .min_by_key(|operation| operation.end_time())?;
 
-    // Subtract the time for which the cluster was ready, but no client sent a request.
-    let idle = since_heal.first()?.invoked.saturating_sub(settled);
-    Some(first_success - healed - idle)
+    // A request that was sent at the heal would have taken at least as long as this one did.
+    let duration = first.end_time() - first.invoked;
+    let invocations = failed.iter().map(|operation| operation.invoked);
+    let last_failure = invocations.filter(|&time| time < first.invoked).max();
+    let at_least = last_failure.map_or(0, |time| time - healed).max(duration);
+    Some(TimeRange::new(at_least, first.end_time() - healed))
 }
 
 /// A failed progress phase.

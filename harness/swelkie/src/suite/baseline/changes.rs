@@ -1,9 +1,9 @@
 //! Works out how the figures and the verdicts of each test have changed since the baseline.
 
 use itertools::Itertools as _;
-use swelkie_checkers::Validity;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::catalog::{Direction, MetricKind, STABLE_LATENCY, Source, describe};
+use swelkie_checkers::{Metric, TimeRange, Validity};
 use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit, VerdictChange};
 use swelkie_store::report::Report;
 
@@ -127,6 +127,29 @@ fn compare_test<'a>(
     Some(changes)
 }
 
+/// The mean of a figure over some runs.
+#[derive(Clone, Copy)]
+struct Mean {
+    number: f64,
+    /// The mean of each end, if the figure of some run is a range.
+    range: Option<TimeRange>,
+}
+
+impl Mean {
+    fn of(figures: impl Iterator<Item = Metric> + Clone) -> Option<Mean> {
+        let range = TimeRange::mean(figures.clone().filter_map(Metric::range));
+        Some(Mean {
+            number: mean(figures.map(Metric::as_f64))?,
+            range: range.filter(|range| range.upper() > range.at_least),
+        })
+    }
+
+    fn ends(self) -> [f64; 2] {
+        self.range
+            .map_or([self.number; 2], |range| Metric::within(range).ends())
+    }
+}
+
 /// One metric in the paired runs of a test.
 struct Figure<'a> {
     name: &'a str,
@@ -142,7 +165,7 @@ impl Figure<'_> {
         let values = self
             .pairs
             .iter()
-            .map(|pair| (pair.old.get(name), pair.new.get(name)));
+            .map(|pair| (pair.old.figures.get(name), pair.new.figures.get(name)));
         // Average both sides over the same seeds, unless no seed has both figures.
         let mut shown: Vec<_> = values
             .clone()
@@ -151,8 +174,8 @@ impl Figure<'_> {
         if shown.is_empty() {
             shown = values.clone().collect();
         }
-        let baseline = mean(shown.iter().filter_map(|(old, _)| *old));
-        let current = mean(shown.iter().filter_map(|(_, new)| *new));
+        let baseline = Mean::of(shown.iter().filter_map(|(old, _)| *old));
+        let current = Mean::of(shown.iter().filter_map(|(_, new)| *new));
         baseline.or(current)?;
 
         let mut runs = self.pairs.iter().flat_map(|pair| [pair.old, &pair.new]);
@@ -172,8 +195,10 @@ impl Figure<'_> {
         Some(FigureChange {
             metric: name.to_owned(),
             unit: self.unit,
-            baseline,
-            current,
+            baseline: baseline.map(|mean| mean.number),
+            current: current.map(|mean| mean.number),
+            baseline_range: baseline.and_then(|mean| mean.range),
+            current_range: current.and_then(|mean| mean.range),
             trend,
             is_cut_short,
             missed_limit: self.pairs.iter().any(|pair| self.misses_limit(pair)),
@@ -181,13 +206,23 @@ impl Figure<'_> {
     }
 
     /// Judges the change from the mean `old` to the mean `new`.
-    fn trend(&self, old: f64, new: f64) -> Trend {
-        let change = (new - old).abs();
-        if change == 0.0 {
+    fn trend(&self, old: Mean, new: Mean) -> Trend {
+        if old.ends() == new.ends() {
             return Trend::Same;
         }
-        let has_risen = new > old;
-        if change < self.smallest_change(old) || !self.is_significant(has_risen) {
+
+        // Count only the distance between two ranges, which is negative if they overlap.
+        let ([old_low, old_high], [new_low, new_high]) = (old.ends(), new.ends());
+        let has_risen = new_low > old_high;
+        let change = if has_risen {
+            new_low - old_high
+        } else {
+            old_low - new_high
+        };
+        if change <= 0.0
+            || change < self.smallest_change(old.number)
+            || !self.is_significant(has_risen)
+        {
             return Trend::Unclear;
         }
 
@@ -230,8 +265,9 @@ impl Figure<'_> {
         let is_erratic = !self.test.spec.sim() && self.unit == Unit::Milliseconds;
 
         let pairs = self.pairs.iter().filter_map(|pair| {
-            let (old, new) = (pair.old.get(self.name)?, pair.new.get(self.name)?);
-            let (lower, higher) = if has_risen { (old, new) } else { (new, old) };
+            let old = pair.old.figures.get(self.name)?.ends();
+            let new = pair.new.figures.get(self.name)?.ends();
+            let ([_, lower], [higher, _]) = if has_risen { (old, new) } else { (new, old) };
             Some(Pair {
                 first: lower * scale,
                 second: higher * scale,

@@ -28,6 +28,9 @@ pub struct RunFigures {
     /// The measured values.
     #[serde(default)]
     pub(super) figures: Metrics,
+    /// See [`Report::metrics_version`].
+    #[serde(default)]
+    metrics_version: u32,
     /// See [`Report::still_sending`].
     #[serde(default)]
     pub(super) still_sending: bool,
@@ -43,6 +46,7 @@ impl RunFigures {
             validity: Some(summary.validity),
             anomalies: summary.anomalies.clone(),
             figures: summary.figures.clone(),
+            metrics_version: summary.metrics_version,
             still_sending: summary.still_sending,
         })
     }
@@ -55,8 +59,15 @@ impl RunFigures {
             validity: Some(report.validity),
             anomalies: crate::suite::run_result::count_anomalies(report),
             figures: full_length_metrics(report).cloned().unwrap_or_default(),
+            metrics_version: report.metrics_version,
             still_sending: report.still_sending,
         }
+    }
+
+    /// Removes the figures whose meaning has changed since the run was measured.
+    pub(super) fn remove_outdated(&mut self) {
+        let figures = &mut self.figures.0;
+        figures.retain(|name, _| describe(name).since <= self.metrics_version);
     }
 
     /// Looks up a run among `runs`, which must be sorted by seed and repetition.
@@ -76,7 +87,7 @@ impl RunFigures {
         match describe(name).source {
             Source::Reads => true,
             Source::Traffic => self.still_sending,
-            Source::Paths | Source::Other => false,
+            Source::Paths | Source::Replies | Source::Other => false,
         }
     }
 

@@ -129,7 +129,8 @@ enum Mismatch {
     Failed { seed: u64 },
     #[error(
         "the baseline has no value of {metric} for seed {seed}\n\
-         help: the limit may be newer than the baseline; {REMAKE}"
+         help: the limit, or the way in which it is measured, may be newer than the baseline\n\
+         help: {REMAKE}"
     )]
     Figure { metric: String, seed: u64 },
     #[error(

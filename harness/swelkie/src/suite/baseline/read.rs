@@ -129,6 +129,7 @@ fn read(path: &Path) -> Result<Baseline, Reason> {
     for test in &mut baseline.tests {
         test.runs.retain(|run| run.validity.is_some());
         test.runs.sort_by_key(|run| (run.seed, run.repetition));
+        test.runs.iter_mut().for_each(RunFigures::remove_outdated);
     }
     let runs = || baseline.tests.iter().flat_map(|test| &test.runs);
     if runs().next().is_none() {

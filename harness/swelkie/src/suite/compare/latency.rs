@@ -7,10 +7,10 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::Metric;
 use swelkie_checkers::catalog::{STABLE_LATENCY, TIME_TO_ALL, TIME_TO_REPLY};
 use swelkie_checkers::set::ARRIVED_LATENCY;
-use swelkie_checkers::set_full::Resolution;
+use swelkie_checkers::set_full::read_gap;
+use swelkie_checkers::{Metric, Nanos, TimeRange};
 use swelkie_protocol::Priority;
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
@@ -39,13 +39,16 @@ pub(super) enum LatencySource {
     Operations,
 }
 
-/// The reason why a latency was not measured.
+/// The reason why a latency was not measured, or is known only as a range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
     NoMessages,
     NoRoutes,
     RareReads,
     ShortLoad,
+    /// Reads were left unanswered, or had stopped while a fault was delaying values.
+    MissingReads,
+    Timeouts,
 }
 
 impl LatencySource {
@@ -56,9 +59,10 @@ impl LatencySource {
             return LatencySource::Operations;
         }
 
-        let (traced, untraced): (Vec<_>, Vec<_>) = nodes
-            .iter()
-            .partition(|node| LatencySource::Messages.obstacles(node).next().is_none());
+        let (traced, untraced): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| {
+            let mut obstacles = LatencySource::Messages.obstacles(node);
+            obstacles.all(|obstacle| obstacle == Obstacle::RareReads)
+        });
 
         // Fall back on reads only if no other contender loses a figure that way.
         let mut losses = traced
@@ -99,19 +103,51 @@ impl LatencySource {
     }
 
     /// Returns a `quantile` of the latency in milliseconds, of the values with `priority` or of all.
-    /// Returns `Ok(None)` if no such value reached all nodes.
+    /// Returns `Ok(None)` if no such value reached all nodes, and an error unless it is exact.
     pub(super) fn latency(
         self,
         report: &Report,
         priority: Option<Priority>,
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
+        let Some(range) = self.range(report, priority, quantile)? else {
+            return Ok(None);
+        };
+        match Metric::within(range) {
+            Metric::Range { .. } => Err(self.explain_range(report, range)),
+            exact => Ok(Some(exact.as_f64())),
+        }
+    }
+
+    /// Returns the reason why a latency of `report` is known only as this `range`.
+    fn explain_range(self, report: &Report, range: TimeRange) -> Obstacle {
+        let gap = read_gap(report.spec.workload(), &report.metrics);
+        match self {
+            LatencySource::Operations => Obstacle::Timeouts,
+            LatencySource::Reads if gap.is_some_and(|gap| range.upper() > gap) => {
+                if is_cut_short(report, range.at_least, LONGEST_MEDIAN) {
+                    Obstacle::ShortLoad
+                } else {
+                    Obstacle::MissingReads
+                }
+            }
+            LatencySource::Reads | LatencySource::Messages => Obstacle::RareReads,
+        }
+    }
+
+    /// Like [`LatencySource::latency`], but returns the bounds on a latency that is not exact.
+    pub(super) fn range(
+        self,
+        report: &Report,
+        priority: Option<Priority>,
+        quantile: &str,
+    ) -> Result<Option<TimeRange>, Obstacle> {
         if self == LatencySource::Operations {
             // Only values have priorities.
-            return Ok(match priority {
-                Some(_) => None,
-                None => operation_latency(report, quantile),
-            });
+            let latency = report.metrics.get(&format!("ops.latency.{quantile}"));
+            return Ok(latency
+                .and_then(Metric::range)
+                .filter(|_| priority.is_none()));
         }
 
         // Do not fall back on the reads, or --no-messages would change the figures.
@@ -119,51 +155,38 @@ impl LatencySource {
             return Err(Obstacle::NoMessages);
         }
 
-        // Look up the latency by messages even if the source is reads. If only the messages give a
-        // latency, the reads may have ended too early, while a fault still held the values back.
-        let by_messages = report
-            .time_to_all(priority, quantile)
-            .filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some());
         if self == LatencySource::Messages {
             // A run in which no value reached all nodes has no latency by either source.
             if !report.has_followed_values() && stable(report, priority, MEDIAN).is_some() {
                 return Err(Obstacle::NoRoutes);
             }
-            return Ok(by_messages.map(millis));
+            let time = report.time_to_all(priority, quantile);
+            return Ok(time.filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some()));
         }
-        let Some(by_reads) = stable(report, priority, quantile) else {
-            return match by_messages {
-                Some(_) if report.milestones.operations_until.is_some() => Err(Obstacle::ShortLoad),
-                _ => Ok(None),
-            };
-        };
 
-        let load = report.spec.time_limit();
-        if stable(report, priority, MEDIAN) > Some(load.mul_f64(LONGEST_MEDIAN))
-            || by_reads > load.mul_f64(LONGEST_MAX)
+        let (Some(mut time), Some(median)) = (
+            stable(report, priority, quantile),
+            stable(report, priority, MEDIAN),
+        ) else {
+            return Ok(None);
+        };
+        if is_cut_short(report, median.at_least, LONGEST_MEDIAN)
+            || is_cut_short(report, time.at_least, LONGEST_MAX)
         {
-            return Err(Obstacle::ShortLoad);
+            time.at_most = None;
         }
-        let name = format!("{}.stable-latency", report.spec.workload());
-        match Resolution::of(&name, &report.metrics) {
-            Some(resolution) if resolution.resolves(by_reads.as_nanos() as u64) => {
-                Ok(Some(millis(by_reads)))
-            }
-            _ => Err(Obstacle::RareReads),
-        }
+        Ok(Some(time))
     }
 }
 
-/// Returns a `quantile` of the time from a request to its reply in milliseconds, or `None` if no
-/// operation succeeded.
-pub(super) fn operation_latency(report: &Report, quantile: &str) -> Option<f64> {
-    let latency = report.metrics.get(&format!("ops.latency.{quantile}"));
-    latency.map(Metric::as_f64)
+/// Returns `true` if `latency` exceeds this `share` of the time limit.
+fn is_cut_short(report: &Report, latency: Nanos, share: f64) -> bool {
+    Duration::from_nanos(latency) > report.spec.time_limit().mul_f64(share)
 }
 
 /// Returns a `quantile` of the latency as reads measure it: the time for which reads still missed a
 /// value that eventually reached all nodes.
-fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
+fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option<TimeRange> {
     // Return `None` for a run that ended early, as in a message storm. Such a run has measured only
     // some of its latencies. It is recognized by the absence of the metric
     // `MESSAGES_PER_OPERATION`.
@@ -185,12 +208,5 @@ fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option
         Some(priority) => format!("{workload}.{distribution}.{}.{quantile}", priority.as_str()),
         None => format!("{workload}.{distribution}.{quantile}"),
     };
-    match report.metrics.get(&name)? {
-        Metric::Duration(nanos) => Some(Duration::from_nanos(nanos)),
-        _ => None,
-    }
-}
-
-fn millis(duration: Duration) -> f64 {
-    duration.as_nanos() as f64 / 1e6
+    report.metrics.get(&name)?.range()
 }

@@ -25,7 +25,7 @@ use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
-use self::latency::{LatencySource, MAX, MEDIAN, Obstacle, operation_latency};
+use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use self::limits::meets_limits;
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
@@ -484,7 +484,9 @@ fn availability(report: &Report) -> f64 {
 
 /// Returns the spread of the median time from a request to its reply, in milliseconds.
 fn median_operation_latency(node: &TestResults) -> Option<Spread> {
-    spread(node, |report| Ok(operation_latency(report, MEDIAN)))
+    spread(node, |report| {
+        LatencySource::Operations.latency(report, None, MEDIAN)
+    })
 }
 
 /// Returns the share of acknowledged values that are in the final reads of all nodes, counted over

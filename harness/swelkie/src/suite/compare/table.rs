@@ -2,6 +2,7 @@
 //! a built-in node, and the code calls it `node`.
 
 use itertools::Itertools as _;
+use swelkie_checkers::{Metric, Nanos, TimeRange};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
@@ -12,8 +13,7 @@ use super::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::limits::{format_worst, limited_metrics, meets_limits};
 use super::{
     ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
-    measure, median_operation_latency, messages_per_value, reach_with_range, registry_entry,
-    reports, spread, successful_operations,
+    measure, messages_per_value, reach_with_range, registry_entry, spread, successful_operations,
 };
 use crate::suite::TestResults;
 use crate::suite::table::Table;
@@ -100,14 +100,17 @@ impl Figure {
     /// Returns the cell of `node`, or `None` if nothing was measured.
     fn cell(self, node: &TestResults, medium: Medium, source: LatencySource) -> Option<String> {
         let (metric, Spread { median, min, max }) = match self {
+            Figure::Metric(RankingMetric::MedianLatency) => {
+                return format_latency(node, source, None, MEDIAN, medium);
+            }
+            Figure::Metric(RankingMetric::MaxLatency) => {
+                return format_latency(node, source, None, MAX, medium);
+            }
+            Figure::Priority(priority) => {
+                return format_latency(node, source, Some(priority), MEDIAN, medium);
+            }
             Figure::Metric(metric) => (metric, measure(node, metric, source)?),
             Figure::MessagesPerValue => (RankingMetric::Messages, messages_per_value(node)?),
-            Figure::Priority(priority) => (
-                RankingMetric::MedianLatency,
-                spread(node, |report| {
-                    source.latency(report, Some(priority), MEDIAN)
-                })?,
-            ),
             Figure::Reach => return format_reach(node, medium),
             Figure::Limit(index) => return format_worst(node, index),
             Figure::Successes => {
@@ -117,10 +120,9 @@ impl Figure {
             }
             // The column of the median latency already shows this figure.
             Figure::OperationLatency if source == LatencySource::Operations => return None,
-            Figure::OperationLatency => (
-                RankingMetric::MedianLatency,
-                median_operation_latency(node)?,
-            ),
+            Figure::OperationLatency => {
+                return format_latency(node, LatencySource::Operations, None, MEDIAN, medium);
+            }
         };
         let range = [min, max].map(three_digits);
         Some(with_range(metric.format(median), range, medium))
@@ -308,13 +310,6 @@ impl Ranking<'_> {
                 LatencySource::Operations => "time to reply: from a request to its successful reply",
             });
         }
-        let mut sources = nodes
-            .iter()
-            .flat_map(reports)
-            .flat_map(|report| &report.propagation);
-        if self.source == LatencySource::Messages && sources.any(|source| source.upper_bounds) {
-            table.note("some latencies may be too high, because too few reads show which message delivers a value");
-        }
         self.note_missing_latencies(table);
         if self.marks_topology() && nodes.iter().any(left_topology) {
             table.note(
@@ -336,6 +331,14 @@ impl Ranking<'_> {
                 Obstacle::ShortLoad,
                 "the runs were too short; raise --time-limit",
             ),
+            (
+                Obstacle::MissingReads,
+                "reads were unanswered, or stopped while values were delayed",
+            ),
+            (
+                Obstacle::Timeouts,
+                "requests timed out; raise --rpc-timeout",
+            ),
         ] {
             let affected = nodes
                 .iter()
@@ -343,9 +346,7 @@ impl Ranking<'_> {
             let names: Vec<String> = affected.map(|node| self.label(node)).collect();
             if !names.is_empty() {
                 let names = list(&names, MAX_NAMED);
-                table.note(&format!(
-                    "latencies are missing for {names}, because {reason}"
-                ));
+                table.note(&format!("no exact latencies for {names}, because {reason}"));
             }
         }
 
@@ -398,6 +399,37 @@ fn wrap_name(name: &str, width: usize) -> String {
     }
     lines.push(line);
     lines.join("\n")
+}
+
+/// Formats a `quantile` of the latency of the values with `priority`, or of all. If some run could
+/// only bound it, the result is the range between the medians of the lower and of the upper ends.
+fn format_latency(
+    node: &TestResults,
+    source: LatencySource,
+    priority: Option<Priority>,
+    quantile: &str,
+    medium: Medium,
+) -> Option<String> {
+    let format = |millis| RankingMetric::MedianLatency.format(millis);
+    let exact = spread(node, |report| source.latency(report, priority, quantile));
+    if let Some(Spread { median, min, max }) = exact {
+        return Some(with_range(
+            format(median),
+            [min, max].map(three_digits),
+            medium,
+        ));
+    }
+
+    let [lower, upper] = [0, 1].map(|end| {
+        let ends = spread(node, |report| {
+            let range = source.range(report, priority, quantile)?;
+            Ok(range.map(|range| Metric::within(range).ends()[end]))
+        });
+        // The cast turns infinity into `Nanos::MAX`, which stands for no upper end.
+        Some((ends?.median * 1e6) as Nanos)
+    });
+    let range = TimeRange::new(lower?, upper?);
+    Some(range.format(|nanos| format(Metric::Duration(nanos).as_f64())))
 }
 
 /// Formats a number of operations. The median of an even number of runs need not be whole.

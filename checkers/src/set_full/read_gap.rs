@@ -4,72 +4,18 @@
 //! Only reads reveal that a value is missing, so a delay that is shorter than the time between two
 //! reads can go unnoticed.
 
-use std::fmt;
-use std::time::Duration;
-
 use itertools::Itertools as _;
-use swelkie_protocol::units::short_duration;
 
 use crate::history::{History, Nanos, Outcome, Phase};
 use crate::metrics::{Metric, Metrics};
-use crate::set::{ARRIVED_LATENCY, Rules};
+use crate::set::Rules;
 
-/// The precision with which reads measure a latency. It is the median time between the successful
-/// reads of the main phase, on any nodes, or their median duration if that is longer.
-///
-/// Its `Display` form is a clause that explains why a latency could not be measured.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Resolution {
-    /// `None` if fewer than two reads succeeded.
-    gap: Option<Nanos>,
-}
-
-impl Resolution {
-    /// Returns the resolution of the metric `name`, or `None` if that is not a stable latency.
-    #[must_use]
-    pub fn of(name: &str, metrics: &Metrics) -> Option<Resolution> {
-        Some(Resolution::of_workload(workload_of_latency(name)?, metrics))
-    }
-
-    /// Returns the resolution of the reads of the set workload whose metrics start with `prefix`.
-    #[must_use]
-    pub fn of_workload(prefix: &str, metrics: &Metrics) -> Resolution {
-        let gap = match metrics.get(&metric_name(prefix)) {
-            Some(Metric::Duration(gap)) => Some(gap),
-            _ => None,
-        };
-        Resolution { gap }
-    }
-
-    /// Returns `true` if reads were frequent enough to notice a latency of this length.
-    #[must_use]
-    pub fn resolves(self, latency: Nanos) -> bool {
-        self.gap.is_some_and(|gap| gap <= latency)
-    }
-}
-
-impl fmt::Display for Resolution {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        match self.gap {
-            Some(gap) => {
-                let gap = short_duration(Duration::from_nanos(gap));
-                write!(
-                    f,
-                    "the clients' reads cannot detect a delay shorter than {gap}"
-                )
-            }
-            None => f.write_str("fewer than two reads succeeded under load"),
-        }
-    }
-}
-
-/// Returns the workload's prefix if the metric `name` is a stable latency, of all values or of those
-/// that arrived.
+/// Returns the precision with which the reads of the set workload `prefix` measure a latency, or
+/// `None` if fewer than two reads succeeded. It is the median time between the successful reads of
+/// the main phase, on any nodes, or their median duration if that is longer.
 #[must_use]
-pub fn workload_of_latency(name: &str) -> Option<&str> {
-    let (prefix, rest) = name.split_once('.')?;
-    let distribution = rest.split('.').next()?;
-    matches!(distribution, "stable-latency" | ARRIVED_LATENCY).then_some(prefix)
+pub fn read_gap(prefix: &str, metrics: &Metrics) -> Option<Nanos> {
+    metrics.get(&metric_name(prefix))?.range()?.at_most
 }
 
 pub(super) fn metric_name(prefix: &str) -> String {
@@ -142,9 +88,7 @@ mod tests {
 
         let mut metrics = Metrics::default();
         measure_read_gap(&builder.build(), &Rules::G_SET, &mut metrics);
-        Resolution::of("g-set.stable-latency.max", &metrics)
-            .unwrap()
-            .gap
+        read_gap("g-set", &metrics)
     }
 
     #[test]
