@@ -186,6 +186,28 @@ fn limits_choose_the_kind_of_recovery_and_the_run_records_it() {
 }
 
 #[test]
+fn own_limit_must_hold_although_the_test_expects_an_anomaly() {
+    let project = Project::new();
+    let limit = "assert = ['broadcast.acknowledged-count < 2']";
+    let loose = "assert = ['broadcast.acknowledged-count < 999']";
+    for (inherited, own, kinds, status) in [
+        ("", limit, "'lost'", 1),
+        ("", loose, "'lost'", 0),
+        ("", limit, "['lost', 'assertion']", 0),
+        (limit, "", "'lost'", 0),
+    ] {
+        let suite = format!(
+            "[defaults]\n{inherited}\n[[test]]\nname = 'a'\nworkload = 'broadcast'\nsim = true\n\
+             builtin = 'broken-never-gossip'\ntime-limit = 3\nseed = 1\n{own}\n\
+             expect = {{ validity = 'invalid', kind = {kinds} }}"
+        );
+        project.write("ci.toml", &suite);
+        let run = project.run("suite ci.toml --no-store");
+        assert_eq!(run.status, status, "{suite}\n{run}");
+    }
+}
+
+#[test]
 fn junit_does_not_replace_another_kind_of_file() {
     let project = Project::new();
     project.write("ci.toml", DEFAULTS);

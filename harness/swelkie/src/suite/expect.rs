@@ -4,11 +4,12 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
+use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 /// The expected result of every run of a test.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Expectation {
     /// The expected verdict.
     pub validity: Validity,
@@ -17,6 +18,10 @@ pub struct Expectation {
     /// `true` to also accept a vacuous run, which is unknown only because it exercised too little.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allows_vacuous: bool,
+    /// The options that are written in the test itself. Their limits must hold even if the test
+    /// expects another anomaly. Inherited limits are meant for working nodes, and need not.
+    #[serde(skip)]
+    pub own_options: Box<RunSpec>,
 }
 
 impl Default for Expectation {
@@ -25,6 +30,7 @@ impl Default for Expectation {
             validity: Validity::Valid,
             kinds: Vec::new(),
             allows_vacuous: false,
+            own_options: Box::default(),
         }
     }
 }
@@ -51,13 +57,44 @@ impl Expectation {
             });
         }
 
-        if self.accepts_anomalies(report) {
+        if !self.accepts_anomalies(report) {
+            let headline = &report.headline;
+            return Some(format!(
+                "expected {self}, found other anomalies: {headline}"
+            ));
+        }
+        let missed = self.find_missed_limit(report)?;
+        Some(format!("expected only {self}, but {missed}"))
+    }
+
+    /// Describes one of the test's own limits that does not hold, and is not expected to fail.
+    fn find_missed_limit(&self, report: &Report) -> Option<String> {
+        let own = &self.own_options;
+        let is_expected = |kind: AnomalyKind| {
+            self.kinds.is_empty() || self.kinds.iter().any(|name| name == kind.as_str())
+        };
+
+        if own.availability.is_some() && !is_expected(AnomalyKind::Unavailable) {
+            let mut anomalies = report.anomalies.iter();
+            if let Some(missed) = anomalies.find(|each| each.kind == AnomalyKind::Unavailable) {
+                return Some(missed.text.clone());
+            }
+        }
+        if is_expected(AnomalyKind::Assertion) {
             return None;
         }
-        Some(format!(
-            "expected {self}, found other anomalies: {}",
-            report.headline
-        ))
+
+        // Take the limits from the run, in which a flag may have replaced some, and in which the
+        // relative ones have their baseline.
+        let limits = report.spec.assertions().iter();
+        limits
+            .filter(|limit| {
+                own.assertions()
+                    .iter()
+                    .any(|written| written.text() == limit.text())
+            })
+            .find_map(|limit| limit.evaluate(&report.metrics).err())
+            .map(|(_, missed)| missed.text)
     }
 
     fn accepts_anomalies(&self, report: &Report) -> bool {

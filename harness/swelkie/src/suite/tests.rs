@@ -181,7 +181,7 @@ fn expectation_decides_whether_a_run_passes() {
     let expect = |validity, kinds: &[&str]| Expectation {
         validity,
         kinds: kinds.iter().map(|&kind| kind.to_owned()).collect(),
-        allows_vacuous: false,
+        ..Expectation::default()
     };
     for (builtin, expected, status) in [
         (

@@ -128,7 +128,10 @@ impl TestTable {
             stress: self.stress.or(defaults.stress),
             needs: self.needs.as_ref().map(|needs| needs.get_ref().clone()),
             repeat: self.repeat.or(defaults.repeat).map_or(1, |repeat| repeat.0),
-            expect: expect.map(Expectation::from).unwrap_or_default(),
+            expect: Expectation {
+                own_options: Box::new(self.spec.clone()),
+                ..expect.map(Expectation::from).unwrap_or_default()
+            },
             budget: self.budget.or(defaults.budget),
             added: self.added.as_ref().or(defaults.added.as_ref()).cloned(),
             seeds: self.seeds.as_ref().or(default_seeds).cloned(),
