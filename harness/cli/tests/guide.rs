@@ -514,6 +514,33 @@ fn summary_lists_every_page() {
 }
 
 #[test]
+fn metrics_page_explains_every_metric() {
+    let page = include_str!("../../guide/metrics.md");
+    let name = Regex::new(r"`([a-z*][a-z0-9.%*-]+)`").unwrap();
+    let explained: Vec<Regex> = name
+        .captures_iter(page)
+        .map(|name| name[1].replace('.', r"\.").replace('*', ".+"))
+        .map(|pattern| Regex::new(&format!("^{pattern}$")).unwrap())
+        .collect();
+
+    // The page explains that the name of an operation can follow `ops.`.
+    let operation = Regex::new(r"^ops\.[^.]+\.(count|ok|fail|info|pending|latency)\b").unwrap();
+    for entry in registry::WORKLOADS {
+        let workload = registry::build(entry.name, &registry::Options::default()).unwrap();
+        for name in swelkie_store::metric_catalog(&*workload).names() {
+            let name = operation.replace(name, "ops.$1");
+            let name = name
+                .replace("g-set.", "broadcast.")
+                .replace("pn-counter.", "g-counter.");
+            assert!(
+                explained.iter().any(|pattern| pattern.is_match(&name)),
+                "{name}"
+            );
+        }
+    }
+}
+
+#[test]
 fn fault_page_lists_every_kind() {
     let page = include_str!("../../guide/fault-injection.md");
     let kinds: String = (page.lines().filter(|line| line.starts_with("| `")))

@@ -225,7 +225,6 @@ fn other_conditions_are_refused_before_the_first_run() {
         ),
         ("--faults faults.toml", "--faults is set, but was not set"),
         ("--fifo", "--fifo is set"),
-        ("--recovery-fixed", "--recovery-fixed is set"),
         ("--availability majority", "--availability is majority"),
         ("--seed 100", "no result for seed 100, only for 7…9"),
         ("--seed 8", "no result for seed 10"),
@@ -241,6 +240,24 @@ fn other_conditions_are_refused_before_the_first_run() {
 
     let same = "--topology grid --concurrency 1n --recovery 10 --keep all --availability 50%";
     project.run(0, &format!("suite ci.toml --baseline base.json {same}"));
+}
+
+#[test]
+fn other_kind_of_recovery_refuses_only_limits_on_the_figures_that_it_changes() {
+    let project = Project::new();
+    project.write(
+        "late.toml",
+        "fault = [{ kind = 'partition', targets = 'n4', at = '2700ms' }]",
+    );
+    let test = format!("{TEST} --builtin flood-retry:retry=4s --faults late.toml --seed 1");
+    project.save(&test);
+
+    let line = format!("{test} --baseline base.json");
+    let unaffected = format!("{line} --recovery-frequent --assert 'ops.ok >= baseline'");
+    assert_says(&project.run(0, &unaffected), "are not judged");
+
+    let affected = format!("{line} --assert 'time.recovery <= baseline'");
+    assert_says(&project.run(254, &affected), "another kind of recovery");
 }
 
 #[test]

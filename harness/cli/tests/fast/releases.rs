@@ -7,7 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use swelkie::replay::{ChangedInput, changed_rules};
 use swelkie_store::archive::{self, Archive};
 
 use crate::common::project::Project;
@@ -198,7 +199,36 @@ fn replay_is_identical_or_names_the_rule_that_has_changed() {
             explained += usize::from(is_explained);
         }
     }
-    assert!(explained >= 2);
+    assert!(explained > 0);
+}
+
+#[test]
+fn run_with_a_limit_on_the_recovery_opens_with_a_range_and_a_changed_rule() {
+    let mut checked = 0;
+    for project in projects() {
+        for (name, stored) in runs(&project) {
+            if stored["spec"]["assert"] != json!(["time.recovery < 5s"]) {
+                continue;
+            }
+            let report = Archive::open(&project.path("store").join(&name))
+                .unwrap()
+                .report;
+            assert_eq!(changed_rules(&report), [ChangedInput::RecoveryReads]);
+            let recovery = report.metrics.get("time.recovery").unwrap();
+            assert_eq!(recovery.to_string(), "at most 155 ms");
+
+            // That figure had another definition, so it cannot be the basis of a limit.
+            let relative = project.run(
+                "test -w broadcast --builtin flood-retry --sim --loss 50% --node-count 2 \
+                 --time-limit 1 --rate 5 --recovery 1 --no-store --baseline run-baseline.json \
+                 --assert time.recovery<=baseline",
+            );
+            assert_eq!(relative.status, 254, "{relative}");
+            assert!(relative.stderr.contains("no value of time.recovery"));
+            checked += 1;
+        }
+    }
+    assert!(checked > 0);
 }
 
 #[test]

@@ -125,9 +125,9 @@ fn inefficient_broadcast() {
     let directory = tempfile::tempdir().unwrap();
     for (challenge, node, limit) in [
         // The grid has too many hops for 3d, and too many links for 3e.
-        ("glomers/3d efficient", "flood", "max latency"),
+        ("glomers/3d efficient", "flood", "max stable latency"),
         ("glomers/3e more", "flood", "messages per operation"),
-        ("glomers/3e more", "hub:down=3s", "median latency"),
+        ("glomers/3e more", "hub:down=3s", "median stable latency"),
     ] {
         let mut arguments = vec!["suite", challenge, "--builtin", node];
         arguments.extend("--sim --seed 4 --time-limit 3 --no-store".split(' '));

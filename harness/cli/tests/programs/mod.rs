@@ -30,6 +30,7 @@ mod queues;
 mod rebuilds;
 mod recipes;
 mod registers;
+mod reluctance;
 mod replay;
 mod roles;
 mod same_answer;

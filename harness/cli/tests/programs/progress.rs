@@ -146,10 +146,10 @@ fn rejecting_followers_are_no_excuse() {
 }
 
 #[test]
-fn fixed_recovery_does_not_delay_the_first_success() {
+fn fixed_recovery_does_not_count_against_the_first_success() {
     let run = Run::sim("broadcast", "flood").with(|options| options.recovery_fixed = Some(true));
     let first_success = assert_valid(&run).metrics.get("time.first-success");
-    assert_eq!(first_success, Some(Metric::Duration(0)));
+    assert_eq!(first_success.unwrap().to_string(), "at most 10.0 s");
 }
 
 #[test]
@@ -197,11 +197,13 @@ fn operation_that_never_worked_is_not_required() {
 fn slow_recovery_is_valid_and_measured() {
     for arguments in ["--out 2 60", "--out 2 60 --silent"] {
         let report = assert_valid(&stalling("lin-kv", arguments));
-        let Some(Metric::Duration(nanos)) = report.metrics.get("time.first-success") else {
+        let first_success = report.metrics.get("time.first-success");
+        let Some(time) = first_success.and_then(Metric::range) else {
             panic!("{}", report_json(&report));
         };
-        let seconds = Duration::from_nanos(nanos).as_secs();
-        assert!((56..75).contains(&seconds), "{seconds} s");
+        let seconds = [time.at_least, time.upper()].map(|end| Duration::from_nanos(end).as_secs());
+        assert!((40..=57).contains(&seconds[0]), "{time}");
+        assert!((56..75).contains(&seconds[1]), "{time}");
     }
 
     let bounded = stalling("lin-kv", "--out 2 60").with(|options| {

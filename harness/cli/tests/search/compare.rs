@@ -419,7 +419,7 @@ fn job_summary_has_the_conclusion_and_the_table() {
     let mut rest = summary.as_str();
     for part in [
         "reached all nodes with every value",
-        "\n| contender | result | ok ops | op latency | values that reached all |",
+        "\n| contender | result | ok ops | median time to reply | values that reached all |",
         "\n| flood |  | ",
         "\n| a&#124;&#60;b&#62; &#40;live&#41; | FAILED |",
         "| test | run | verdict |",
@@ -431,9 +431,9 @@ fn job_summary_has_the_conclusion_and_the_table() {
 #[test]
 fn every_workload_shows_successful_operations_and_their_latency() {
     let project = Project::new();
-    for (nodes, title) in [
-        ("-w lin-kv --builtin lin-kv-proxy", "median"),
-        ("-w broadcast --builtin flood", "op"),
+    for nodes in [
+        "-w lin-kv --builtin lin-kv-proxy",
+        "-w broadcast --builtin flood",
     ] {
         let options = format!(
             "{nodes} --sim --node-count 3 --time-limit 2 --rate 100 --latency 5 \
@@ -455,7 +455,10 @@ fn every_workload_shows_successful_operations_and_their_latency() {
             .lines()
             .map(|line| line.split_whitespace().collect())
             .collect();
-        assert!(lines[0][0] == "ok" && lines[0].contains(&title), "{table}");
+        assert!(
+            lines[0][0] == "ok" && lines[1].contains(&"reply"),
+            "{table}"
+        );
         assert_eq!(lines[2][1], ok.to_string(), "{table}");
         assert!(table.contains(&format!(" {latency} ms")), "{table}");
     }
@@ -481,7 +484,7 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
         "\nflood\n</text>",
         ">flood</li>",
         ">sample:fanout=1,among=others (ignores topology)</li>",
-        "median latency in ms",
+        "median time to all nodes in ms",
         "<table>",
         "report.html\">sample:fanout=1,among=others</a>",
     ] {

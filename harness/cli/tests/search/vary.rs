@@ -76,7 +76,7 @@ fn answer_names_the_settings_that_no_other_beats() {
     // `flood` is as fast as `flood-retry`, and cheaper. The cheapest of all delivers nothing.
     let (answer, _) = comparison.stdout.split_once("\n\n").unwrap();
     let expected = "hub:down=400ms, hub:down=20ms and flood are unbeaten on messages and median \
-                    latency among the most reliable contenders.\n";
+                    time to all nodes among the most reliable contenders.\n";
     assert!(answer.starts_with(expected), "{comparison}");
     assert!(comparison.stderr.contains(" 15 runs"), "{comparison}");
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use swelkie_analysis::causes::group_by_kind;
-use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
+use swelkie_checkers::{Anomaly, Metric, Metrics, TimeRange, Validity};
 use swelkie_engine::ViolationKind;
 use swelkie_engine::{FaultNote, FaultRecord, Milestones};
 use swelkie_faults::{FaultKind, Scope};
@@ -166,13 +166,13 @@ fn valid_run_has_a_short_summary() {
     let expected = "\
 Valid: all 52 acknowledged values reached all 5 nodes
 
-operations  ok  fail  indeterminate  median latency  p99 latency
-broadcast   52     0              0          500 µs      1.00 ms
-read        52     0              0          500 µs      1.00 ms
+operations  ok  fail  indeterminate  median time to reply  p99 time to reply
+broadcast   52     0              0                500 µs            1.00 ms
+read        52     0              0                500 µs            1.00 ms
 
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max), at most 3 hops, 1.25 redundant deliveries per value
-caught up     at most 412 ms after the operations ended
+caught up     412 ms after the operations ended
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
 
 seed          7  (5 nodes, took 20.7 s)
@@ -201,9 +201,9 @@ Maelstrom may reject this: not-json
 
 warning: the partitions of this run affected no message
 
-operations  ok  fail  indeterminate  pending  median latency  p99 latency
-broadcast   52     0              0        0          500 µs      1.00 ms
-read        52     3              0        1          500 µs      1.00 ms
+operations  ok  fail  indeterminate  pending  median time to reply  p99 time to reply
+broadcast   52     0              0        0                500 µs            1.00 ms
+read        52     3              0        1                500 µs            1.00 ms
 
 errors        timeout 2, node-down 1
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
@@ -230,21 +230,15 @@ files         store/broadcast/2026-11-22T11-27-32-7
 #[test]
 fn stable_latency_is_shown_only_if_the_values_could_not_be_followed() {
     let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
-    for (gap, expected) in [
-        (20, "stable after  at least 81.0 ms (median)"),
-        (
-            100,
-            "stable after  at least 402 ms (max); the clients' reads",
-        ),
-        (
-            500,
-            "stable after  not measured, because the clients' reads",
-        ),
+    for (at_most, expected) in [
+        (Some(402 * MS), "402 ms (max), as far as reads show"),
+        (Some(500 * MS), "402 ms to 500 ms (max)"),
+        (None, "at least 402 ms (max)"),
     ] {
         let mut report = valid();
-        report
-            .metrics
-            .set("broadcast.read-gap", Metric::Duration(gap * MS));
+        let at_least = 402 * MS;
+        let max = Metric::within(TimeRange { at_least, at_most });
+        report.metrics.set("broadcast.stable-latency.max", max);
         for text in [brief(&report), summary(&report, false)] {
             assert!(text.contains("propagation   90.0 ms (median)"), "{text}");
             assert!(!text.contains("stable after"), "{text}");
@@ -419,18 +413,23 @@ fn recovery_says_from_when_it_counts() {
     report.milestones.healed = Some(Time(10_000 * MS));
     report.milestones.recovered = Some(Time(10_412 * MS));
 
-    for (at_least, expected) in [
-        (0, "at most 412 ms after the time limit"),
-        (3000, "3.00 s to 3.05 s after cut ended"),
+    let catch_up = TimeRange::new(3000 * MS, 3050 * MS);
+    report.faults = vec![FaultRecord {
+        end: Some(Time(3000 * MS)),
+        catch_up: Some(catch_up),
+        ..fault("cut", "partition n4", FaultKind::Partition, 5)
+    }];
+
+    for (recovery, expected) in [
+        (
+            TimeRange::new(3100 * MS, 3200 * MS),
+            "3.10 s to 3.20 s after the time limit",
+        ),
+        (catch_up, "3.00 s to 3.05 s after cut ended"),
     ] {
-        report.faults = vec![FaultRecord {
-            end: Some(Time(3000 * MS)),
-            catch_up: Some(swelkie_checkers::TimeRange {
-                at_least: at_least * MS,
-                at_most: Some(3050 * MS),
-            }),
-            ..fault("cut", "partition n4", FaultKind::Partition, 5)
-        }];
+        report
+            .metrics
+            .set("time.recovery", Metric::within(recovery));
         let text = summary(&report, false);
         assert!(
             text.contains(&format!("caught up     {expected}\n")),

@@ -56,8 +56,8 @@ fn recovery_counts_from_a_fault_that_ends_early() {
     assert!((2000..4500).contains(&millis(&slow, "time.recovery")));
     assert!(slow.anomalies[0].text.contains("after partition-1 ended"));
 
-    let catch_up = slow.faults[0].catch_up.unwrap();
-    assert!(Some(catch_up.at_least) < catch_up.at_most);
+    let recovery = slow.metrics.get("time.recovery").and_then(Metric::range);
+    assert_eq!(slow.faults[0].catch_up, recovery);
 
     let fast = simulate(&retrying("100ms", &keys), "time.recovery < 2s");
     assert_eq!(fast.validity, Validity::Valid);
@@ -86,13 +86,63 @@ fn node_without_a_client_meets_no_limit_that_reads_measure() {
 }
 
 #[test]
-fn nodes_are_read_just_before_a_limit_on_the_recovery_expires() {
-    // The last values need three hops, which is more than the 635 ms after which a round is due.
+fn recovery_just_within_its_limit_is_valid() {
+    // The last values need three hops.
     let keys =
         "workload = 'broadcast'\nbuiltin = 'flood'\ntime-limit = 2\nrate = 200\nlatency = 250";
     let report = simulate(keys, "time.recovery < 1s");
     assert_eq!(report.validity, Validity::Valid);
     assert!(millis(&report, "time.recovery") > 640);
+}
+
+#[test]
+fn recovery_covers_a_fault_that_another_one_outlasts() {
+    let faults = "faults.fault = [{ kind = 'partition', targets = 'n4', at = '1s', for = '2s' }, \
+                  { kind = 'duplicate', probability = '5%' }]";
+    let keys = format!("time-limit = 10\nrate = 50\n{faults}");
+    let report = simulate(&retrying("5s", &keys), "time.recovery < 1s");
+    assert_eq!(report.validity, Validity::Invalid);
+}
+
+#[test]
+fn values_that_a_fault_delays_past_the_last_read_decide_only_the_median() {
+    let keys = format!("time-limit = 5\nrate = 50\nrecovery-fixed = true\n{LATE_PARTITION}");
+    for (statistic, validity) in [("max", Validity::Unknown), ("p50", Validity::Valid)] {
+        let limit = format!("broadcast.stable-latency.{statistic} < 1s");
+        let report = simulate(&retrying("5s", &keys), &limit);
+        assert_eq!(report.validity, validity, "{limit}");
+    }
+}
+
+#[test]
+fn rare_polls_are_no_lag() {
+    let keys = "workload = 'kafka'\nbuiltin = 'kafka'\ntime-limit = 20";
+    let report = simulate(keys, "kafka.lag.p50 < 1s");
+    assert_ne!(report.validity, Validity::Invalid);
+    assert_eq!(report.metrics.get("kafka.lag.max").unwrap().ends()[0], 0.0);
+}
+
+#[test]
+fn timeouts_and_waits_that_partitions_cause_do_not_count_against_raft() {
+    let keys = "workload = 'lin-kv'\nbuiltin = 'raft'\nnemesis = 'partition'\ntime-limit = 20\n\
+                rate = 50";
+    let report = simulate(keys, "ops.latency.max < 4s");
+    assert!(report.metrics.count_of("ops.fail.timeout") > 0);
+    assert_eq!(report.validity, Validity::Valid);
+
+    let report = simulate(keys, "time.first-success < 500ms");
+    assert_ne!(report.validity, Validity::Invalid);
+}
+
+#[test]
+fn requests_to_a_killed_node_are_no_outage() {
+    for nodes in 3..9 {
+        let keys = format!(
+            "workload = 'echo'\nbuiltin = 'echo'\nnemesis = 'kill'\nnode-count = {nodes}\ntime-limit = 30"
+        );
+        let report = simulate(&keys, "time.longest-outage < 100ms");
+        assert_ne!(report.validity, Validity::Invalid, "{nodes} nodes");
+    }
 }
 
 #[test]

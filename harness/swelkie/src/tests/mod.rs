@@ -13,6 +13,7 @@ mod links;
 mod mutations;
 mod observing;
 mod patience;
+mod ranges;
 mod recovery;
 mod requirements;
 mod storms;

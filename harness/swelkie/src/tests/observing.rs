@@ -171,7 +171,7 @@ fn whatever_passes_a_fixed_recovery_passes_the_usual_one() {
         if run("recovery-fixed = true").validity != Validity::Valid {
             continue;
         }
-        for keys in ["", "assert = ['time.recovery < 15s']"] {
+        for keys in ["", "recovery-frequent = true"] {
             let report = run(keys);
             assert_eq!(report.validity, Validity::Valid, "{}", report.run.command);
         }

@@ -164,7 +164,7 @@ fn latency_of_zero_meets_a_limit_only_if_reads_measured_it() {
     for (refusal, expected) in [(None, Validity::Valid), (Some(&refusal), Validity::Unknown)] {
         let verdict = run_proxy("broadcast", &limit, refusal).verdict;
         let latency = verdict.metrics.get("broadcast.stable-latency.max");
-        assert_eq!(latency, Some(Metric::Duration(0)));
+        assert_eq!(latency.map(Metric::as_f64), Some(0.0));
         assert_eq!(verdict.validity, expected, "{:?}", verdict.anomalies);
     }
 }

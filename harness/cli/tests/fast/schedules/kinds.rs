@@ -202,7 +202,7 @@ fn restart_has_no_downtime() {
         .map(|(time, _)| *time)
         .collect::<Vec<_>>();
     assert_eq!(inits, [0, run.start]);
-    assert_eq!(run.report.metrics.get("net.dropped.node-down"), None);
+    assert_eq!(run.report.metrics.count_of("net.dropped.node-down"), 0);
 }
 
 #[test]

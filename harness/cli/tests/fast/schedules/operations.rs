@@ -231,12 +231,10 @@ fn operations_can_end_before_the_faults() {
     assert!((500..1000).contains(&millis(&events[first_final - 1])));
     assert!(millis(&events[first_final]) >= 5000);
 
-    // The reads saw at most one of the five seconds for which n0 lacked values.
-    assert!(
-        !project
-            .read("store/latest/results.json")
-            .contains("stable-latency")
-    );
+    // The stable latency covers the five seconds for which n0 lacked values without being read.
+    let results: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+    let latency = &results["metrics"]["broadcast.stable-latency.max.at-most"];
+    assert!(latency.as_f64().unwrap() > 5000.0, "{results}");
 }
 
 #[test]
