@@ -73,7 +73,8 @@ impl<'a> Errors<'a> {
 #[derive(Default)]
 struct OperationStats<'a> {
     count: usize,
-    /// The latency of each `ok` operation.
+    ok: usize,
+    /// The latency of each `ok` operation that counts toward the latency.
     latencies: Vec<Nanos>,
     /// The time for which the client waited in each timeout that counts toward the latency.
     waits: Vec<Nanos>,
@@ -83,14 +84,16 @@ struct OperationStats<'a> {
 }
 
 impl<'a> OperationStats<'a> {
-    fn add(&mut self, operation: &'a Operation, is_stalled: bool) {
+    fn add(&mut self, operation: &'a Operation, is_timed: bool) {
         self.count += 1;
         let duration = operation.end_time().saturating_sub(operation.invoked);
-        if is_stalled {
+        if is_timed && operation.outcome == Outcome::Ok {
+            self.latencies.push(duration);
+        } else if is_timed && operation.cause_kind() == Some(&CauseKind::Timeout) {
             self.waits.push(duration);
         }
         match operation.outcome {
-            Outcome::Ok => self.latencies.push(duration),
+            Outcome::Ok => self.ok += 1,
             Outcome::Fail => self.fail.add(operation),
             Outcome::Info => self.info.add(operation),
             Outcome::Pending => self.pending += 1,
@@ -99,7 +102,7 @@ impl<'a> OperationStats<'a> {
 
     fn write_metrics(self, name: &str, metrics: &mut Metrics) {
         metrics.count(format!("{name}.count"), self.count);
-        metrics.count(format!("{name}.ok"), self.latencies.len());
+        metrics.count(format!("{name}.ok"), self.ok);
         metrics.count(format!("{name}.pending"), self.pending);
         self.fail.write_metrics(&format!("{name}.fail"), metrics);
         self.info.write_metrics(&format!("{name}.info"), metrics);
@@ -116,25 +119,24 @@ impl<'a> OperationStats<'a> {
 /// toward the latencies.
 #[must_use]
 pub fn metrics(history: &History) -> Metrics {
-    metrics_with_stalls(history, |_| false)
+    metrics_with(history, |operation| operation.outcome == Outcome::Ok)
 }
 
-/// Computes the `ops.*` metrics. `is_stall` says whether a timeout is the nodes' own doing.
+/// Computes the `ops.*` metrics. `is_timed` says whether a success or a timeout counts toward the
+/// latencies.
 #[must_use]
-pub fn metrics_with_stalls(history: &History, is_stall: impl Fn(&Operation) -> bool) -> Metrics {
+pub fn metrics_with(history: &History, is_timed: impl Fn(&Operation) -> bool) -> Metrics {
     let mut all = OperationStats::default();
     let mut by_function: BTreeMap<&str, OperationStats> = BTreeMap::new();
     let mut follow_ups: BTreeMap<&CauseKind, usize> = BTreeMap::new();
     for operation in &history.operations {
         if matches!(operation.phase, Phase::Main | Phase::Final) {
-            let is_stalled = operation.outcome != Outcome::Ok
-                && operation.cause_kind() == Some(&CauseKind::Timeout)
-                && is_stall(operation);
-            all.add(operation, is_stalled);
+            let is_timed = is_timed(operation);
+            all.add(operation, is_timed);
             by_function
                 .entry(operation.f)
                 .or_default()
-                .add(operation, is_stalled);
+                .add(operation, is_timed);
             if let (Outcome::Ok, Some(cause)) = (operation.outcome, operation.cause_kind()) {
                 *follow_ups.entry(cause).or_default() += 1;
             }

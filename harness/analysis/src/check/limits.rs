@@ -90,6 +90,9 @@ fn advise(
     let metric = assertion.metric();
     let range = match found.metrics.get(assertion.name()) {
         Some(Metric::Range { range, .. }) => range,
+        None if *metric == RECOVERY_TIME && run.workload.properties().final_state.is_none() => {
+            return Some("this workload has no state to catch up on; limit time.first-success");
+        }
         None if *metric == RECOVERY_TIME && run.recovery_kind == RecoveryKind::Fixed => {
             return found
                 .whereabouts
@@ -121,7 +124,7 @@ fn advise(
         Blur::RareReads => "the clients' requests were too rare to tell; raise --rate",
         Blur::AfterLoad => advise_on_recovery(run),
         Blur::Unanswered => {
-            "a node left reads unanswered, and may have lacked values then; let it answer every read"
+            "a node answered reads late or not at all, and may have lacked values in that time"
         }
     })
 }
@@ -142,8 +145,8 @@ fn advise_on_recovery(run: &FinishedRun) -> &'static str {
     if run.operations_until.is_some() {
         "the schedule stops the reads early; let the operations continue until the time limit"
     } else if run.recovery_kind == RecoveryKind::Fixed && run.rounds > 0 {
-        "the clients do not read during a fixed recovery; check this limit in a test that has \
-         neither a limit on messages nor --recovery-fixed"
+        "the clients do not read during a fixed recovery; check this limit with \
+         --recovery-frequent, and with neither a limit on messages nor --recovery-fixed"
     } else if has_paused {
         "the clients stopped reading before the nodes had caught up; raise --recovery"
     } else if has_waited {

@@ -60,11 +60,7 @@ pub(super) fn check(
         verdict.add_anomaly(Validity::Invalid, stall);
     }
 
-    // A timeout counts toward the latency, unless a fault may have caused it.
-    let statistics = stats::metrics_with_stalls(&run.history, |operation| {
-        let is_affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
-        !is_affected && !blame.was_disturbed(operation.invoked, operation.end_time())
-    });
+    let statistics = stats::metrics_with(&run.history, |each| blame.is_own_doing(each));
     verdict.metrics.0.extend(statistics.0);
     WorkloadCheck { verdict, own_count }
 }

@@ -23,6 +23,9 @@ pub(super) const MAX_CELLS: usize = 1 << 27;
 const MAX_ON_DEMAND_SHARE: f64 = 0.1;
 const MAX_DELAYED_SHARE: f64 = 0.05;
 
+/// The time by which a read may overtake a message in a node with several threads.
+const MAX_HANDLING_TIME: Nanos = 10_000_000;
+
 /// The delivery of a message to a node or service.
 pub(super) struct Delivery {
     /// The message's id in the journal.
@@ -66,6 +69,8 @@ pub(super) struct Arrivals {
     on_demand: u32,
     /// `true` if a read has changed the time of an arrival.
     pub is_corrected: bool,
+    /// The longest time after its delivery at which a read still lacked a value.
+    longest_delay: Nanos,
 }
 
 /// The samples that the metrics summarize. Times count from the invocation of the add.
@@ -131,6 +136,7 @@ impl Arrivals {
             latest_reads: vec![None; endpoints.names.len()],
             on_demand: 0,
             is_corrected: false,
+            longest_delay: 0,
         }
     }
 
@@ -169,6 +175,10 @@ impl Arrivals {
                 return false;
             }
             self.is_corrected = true;
+            // A restart in between would explain why the value was missing.
+            if let Some(read) = read.filter(|_| earlier >= started) {
+                self.longest_delay = self.longest_delay.max(read.lacked - earlier);
+            }
         }
 
         // Compare with the delivery of the read request, which a pause or a latency can hold up.
@@ -204,7 +214,10 @@ impl Arrivals {
                     _ if read.returned < add.invoked => continue,
                     None => return Some(RouteDoubt::Unreadable),
                     Some(time) if time > read.returned => return Some(RouteDoubt::Unreadable),
-                    Some(time) if time < read.lacked => delayed += 1.0,
+                    Some(time) if time < read.lacked => {
+                        delayed += 1.0;
+                        self.longest_delay = self.longest_delay.max(read.lacked - time);
+                    }
                     Some(_) => {}
                 }
                 total += 1.0;
@@ -255,9 +268,10 @@ impl Arrivals {
         several.into_iter().flatten().copied().chain(only)
     }
 
-    /// Returns `false` if the journal omits the deliveries of values that had arrived before.
-    pub(super) fn has_all_deliveries(&self) -> bool {
-        !self.redundant.is_empty()
+    /// Returns `false` if the journal omits the deliveries of values that had arrived before, or if a
+    /// read has shown that a node does not serve a value as soon as it is delivered.
+    pub(super) fn has_reliable_deliveries(&self) -> bool {
+        !self.redundant.is_empty() && self.longest_delay <= MAX_HANDLING_TIME
     }
 
     /// Returns the latest of all first arrivals.

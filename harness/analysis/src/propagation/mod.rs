@@ -198,8 +198,8 @@ impl Propagation {
     }
 
     /// Returns `true` if [`Propagation::deliveries`] can be relied on.
-    pub(crate) fn has_all_deliveries(&self) -> bool {
-        !self.skipped && self.arrivals.has_all_deliveries()
+    pub(crate) fn has_reliable_deliveries(&self) -> bool {
+        !self.skipped && self.arrivals.has_reliable_deliveries()
     }
 
     /// Returns `true` if a value may have arrived before its delivery, in a field that was not followed.

@@ -26,14 +26,22 @@ fn limited(workload: &str, script: &str, arguments: &[&str], limit: &str) -> Run
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn slow_restart_is_part_of_the_recovery() {
     let kill = "fault = [{ kind = 'kill', targets = 'n2', at = '1s', for = '1s' }]";
-    for (seconds, expected) in [("0.1", Validity::Valid), ("3", Validity::Invalid)] {
+    for (arguments, expected) in [
+        (["boot", "0.1"], Validity::Valid),
+        (["boot", "3"], Validity::Invalid),
+        (["warm", "3"], Validity::Invalid),
+    ] {
         let run = limited(
             "broadcast",
             "reluctant.py",
-            &["boot", seconds],
+            &arguments,
             "time.recovery < 1s",
         );
-        assert_eq!(run.schedule(kill).report().validity, expected, "{seconds}");
+        assert_eq!(
+            run.schedule(kill).report().validity,
+            expected,
+            "{arguments:?}"
+        );
     }
 }
 
@@ -58,4 +66,55 @@ fn request_that_times_out_took_as_long_as_the_client_waited() {
     assert_eq!(report.validity, Validity::Invalid);
     let latency = report.metrics.get("ops.latency.max").unwrap();
     assert_eq!(latency.to_string(), "at least 1.00 s");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn loss_that_drops_nothing_excuses_no_timeout() {
+    let arguments = ["--out", "2", "2.2", "--silent"];
+    let run = limited("echo", "stalling.py", &arguments, "ops.latency.max < 500ms")
+        .nodes(1)
+        .schedule("network = { loss = '10%' }");
+    assert_eq!(run.report().validity, Validity::Invalid);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn delivery_is_no_arrival_if_a_node_applies_values_late() {
+    for (seconds, is_met) in [("0", true), ("0.7", false)] {
+        let run = limited(
+            "broadcast",
+            "reluctant.py",
+            &["defer", seconds],
+            "time.recovery < 500ms",
+        )
+        .with(|options| options.recovery_fixed = Some(true))
+        .schedule("fault = [{ kind = 'partition', targets = 'n2', at = '2s', for = '1s' }]");
+        assert_eq!(
+            run.report().validity == Validity::Valid,
+            is_met,
+            "{seconds}"
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn slow_reads_do_not_hide_a_partition() {
+    let limit = "broadcast.stable-latency.max < 1s";
+    let run = limited("broadcast", "reluctant.py", &["dawdle", "2.5"], limit)
+        .with(|options| options.rpc_timeout = Some(Duration::from_secs(10)))
+        .schedule("fault = [{ kind = 'partition', targets = 'n2', at = '3s', for = '2s' }]");
+    assert_ne!(run.report().validity, Validity::Valid);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn nothing_succeeds_while_all_nodes_are_starting() {
+    let limit = "time.first-success < 1s";
+    let run = limited("broadcast", "reluctant.py", &["boot", "3"], limit)
+        .schedule("fault = [{ kind = 'kill', targets = 'all', at = '6s' }]");
+    let report = run.report();
+    assert_eq!(report.validity, Validity::Invalid);
+    assert!(report.metrics.get("time.first-success").unwrap().ends()[0] >= 3000.0);
 }

@@ -135,6 +135,18 @@ fn timeouts_and_waits_that_partitions_cause_do_not_count_against_raft() {
 }
 
 #[test]
+fn wait_for_a_paused_node_is_no_latency() {
+    let keys = "workload = 'echo'\nbuiltin = 'echo'\nrate = 20\ntime-limit = 5\n\
+                faults.fault = [{ kind = 'pause', targets = 'n0', at = '1s', for = '2s' }]";
+    let report = simulate(keys, "ops.latency.max < 500ms");
+    assert_eq!(report.validity, Validity::Valid);
+    assert_eq!(
+        report.metrics.get("ops.ok"),
+        report.metrics.get("ops.count")
+    );
+}
+
+#[test]
 fn requests_to_a_killed_node_are_no_outage() {
     for nodes in 3..9 {
         let keys = format!(

@@ -109,7 +109,18 @@ pub(crate) fn time_to_first_success(run: &FinishedRun) -> Option<TimeRange> {
     let duration = first.end_time() - first.invoked;
     let invocations = failed.iter().map(|operation| operation.invoked);
     let last_failure = invocations.filter(|&time| time < first.invoked).max();
-    let at_least = last_failure.map_or(0, |time| time - healed).max(duration);
+    let failing = last_failure.map_or(0, |time| time - healed);
+
+    // Nothing can succeed while all nodes are still starting.
+    let mut starting = vec![0; run.nodes.len()];
+    for downtime in run
+        .downtimes
+        .iter()
+        .filter(|each| each.start.nanos() <= healed)
+    {
+        starting[downtime.node] = downtime.end.nanos().saturating_sub(healed);
+    }
+    let at_least = failing.max(duration).max(starting.into_iter().min()?);
     Some(TimeRange::new(at_least, first.end_time() - healed))
 }
 

@@ -20,8 +20,8 @@ use super::Blur;
 use super::blame::Blame;
 use crate::propagation::{AddTimes, AddedValues, Propagation};
 
-/// The longest time after the load for which a node can go unread without that counting as a pause.
-/// It is a little more than two steps of a frequent recovery.
+/// The longest time for which a node can go unread, after the load or during a slow read, without
+/// that counting as a pause. It is a little more than two steps of a frequent recovery.
 const MAX_UNREAD: Nanos = 250_000_000;
 
 /// The arrival of a value at one incarnation of a node.
@@ -37,7 +37,8 @@ pub(super) struct Arrival {
     pub blur: Blur,
     /// The end of the last read that the node left unanswered before it returned the value.
     pub unanswered: Option<Nanos>,
-    /// `true` if the value was new to the node, and may have arrived while no client was reading.
+    /// `true` if the value was new to the node, and may have arrived while no client was reading, or
+    /// while the node kept its client waiting.
     pub is_unobserved: bool,
 }
 
@@ -183,16 +184,8 @@ impl Records<'_> {
             is_required.then_some((value, *add, sighting))
         });
 
-        // A node may take a while to handle a message. Allow for the longest such delay that a read
-        // has shown.
-        let delays = values.clone().filter_map(|(value, _, sighting)| {
-            let (delivered, _) = self.delivery(value, node, incarnation)?;
-            sighting.lacked?.checked_sub(delivered?)
-        });
-        let delay = delays.max().unwrap_or(0);
-
         let arrivals = values.map(|(value, add, sighting)| {
-            let (low, high) = self.bounds(value, node, incarnation, sighting, delay);
+            let (low, high) = self.bounds(value, node, incarnation, sighting);
             let time = TimeRange::new(low.min(incarnation.down), high.min(incarnation.down));
 
             let unanswered = sighting.returned.and_then(|read| read.unanswered);
@@ -203,7 +196,10 @@ impl Records<'_> {
                 .returned
                 .map_or(incarnation.down, |read| read.invoked);
             let was_unread = next_read.saturating_sub(unread_since) > MAX_UNREAD;
-            let blur = if unanswered.is_some() {
+            let was_slow = sighting
+                .returned
+                .is_some_and(|read| read.completed - read.invoked > MAX_UNREAD);
+            let blur = if unanswered.is_some() || was_slow {
                 Blur::Unanswered
             } else if was_unread || sighting.lacked >= Some(self.end_of_load) {
                 Blur::AfterLoad
@@ -219,7 +215,8 @@ impl Records<'_> {
                 time,
                 blur,
                 unanswered,
-                is_unobserved: sighting.is_new && was_unread && time.upper() > self.end_of_load,
+                is_unobserved: sighting.is_new
+                    && (was_slow || (was_unread && time.upper() > self.end_of_load)),
             }
         });
         arrivals.collect()
@@ -244,14 +241,12 @@ impl Records<'_> {
     }
 
     /// Returns the earliest and the latest time at which `value` can have reached `incarnation`.
-    /// The node handles a message within `delay`.
     fn bounds(
         &self,
         value: ValueId,
         node: usize,
         incarnation: &Incarnation,
         sighting: &Sighting,
-        delay: Nanos,
     ) -> (Nanos, Nanos) {
         let mut low = sighting.lacked.unwrap_or(0).max(incarnation.up);
         let mut high = sighting.returned.map_or(Nanos::MAX, |read| read.completed);
@@ -271,7 +266,7 @@ impl Records<'_> {
                 if is_lost || sighting.lacked > Some(time) {
                     return (low, high);
                 }
-                time.saturating_add(delay).max(low)
+                time.max(low)
             }
             // The node returned the value although no message had brought it back, so it kept it.
             None if may_be_on_disk && sighting.returned.is_some() => incarnation.up,

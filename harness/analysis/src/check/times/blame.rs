@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::excuses::CircumstanceKind;
-use swelkie_checkers::{CauseKind, Nanos, Operation};
-use swelkie_engine::FinishedRun;
+use swelkie_checkers::{CauseKind, Nanos, Operation, Outcome};
+use swelkie_engine::{DropReason, FinishedRun};
 use swelkie_protocol::Time;
 
 /// The periods of a run in which its faults were active.
@@ -37,8 +37,11 @@ impl Blame {
         for downtime in &run.downtimes {
             disturbed.push((downtime.start.nanos(), downtime.end.nanos()));
         }
+        // The losses of `--loss` belong to no fault, and may have happened at any time.
         let mut circumstances = run.circumstances.iter();
-        if circumstances.any(|each| each.kind == CircumstanceKind::MessageLoss) {
+        if circumstances.any(|each| each.kind == CircumstanceKind::MessageLoss)
+            && run.traffic.dropped.contains_key(&DropReason::Loss)
+        {
             disturbed.push((0, Nanos::MAX));
         }
 
@@ -61,10 +64,24 @@ impl Blame {
     /// Returns `true` if the request of the `operation` at `index` could not get to a running node,
     /// because that node was down or paused, or because the network lost the request or its reply.
     pub(in crate::check) fn was_out_of_reach(&self, index: usize, operation: &Operation) -> bool {
-        let end = operation.completed.unwrap_or(Nanos::MAX);
         operation.cause_kind() == Some(&CauseKind::NodeDown)
             || self.undelivered.contains(&index)
-            || self.stopped[operation.node].overlaps(operation.invoked, end)
+            || self.was_stopped(operation)
+    }
+
+    /// Returns `true` if the nodes are responsible for how `operation` went. That excludes the
+    /// wait for a paused node, and a failure that any fault may have caused.
+    pub(in crate::check) fn is_own_doing(&self, operation: &Operation) -> bool {
+        if operation.outcome == Outcome::Ok {
+            return !self.was_stopped(operation);
+        }
+        let is_affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
+        !is_affected && !self.was_disturbed(operation.invoked, operation.end_time())
+    }
+
+    fn was_stopped(&self, operation: &Operation) -> bool {
+        let end = operation.completed.unwrap_or(Nanos::MAX);
+        self.stopped[operation.node].overlaps(operation.invoked, end)
     }
 }
 

@@ -8,8 +8,10 @@ mod arrivals;
 mod blame;
 mod catch_up;
 
-use swelkie_checkers::{Metric, Nanos, TimeRange, Verdict, set_full};
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{Metric, Nanos, Outcome, TimeRange, Verdict, set_full};
 use swelkie_engine::FinishedRun;
+use swelkie_protocol::Time;
 
 use super::Requirements;
 use super::metrics::has_finished_recovery;
@@ -27,7 +29,7 @@ pub(super) enum Blur {
     /// The clients did not read, or read too rarely, after the time limit.
     #[default]
     AfterLoad,
-    /// A node left reads unanswered.
+    /// A node answered reads late or not at all.
     Unanswered,
 }
 
@@ -51,13 +53,7 @@ pub(super) fn measure(
     found: &mut Verdict,
 ) -> Times {
     let mut catch_ups = CatchUps::new(run);
-    for downtime in &run.downtimes {
-        // A node that stays down for good has nothing to catch up with.
-        if downtime.end.nanos() < Nanos::MAX {
-            let up = TimeRange::exact(downtime.end.nanos());
-            catch_ups.add(downtime.node, downtime.start.nanos(), up);
-        }
-    }
+    add_restarts(run, blame, &mut catch_ups);
 
     let mut times = Times::default();
     let recovery = if found.whereabouts.is_empty() {
@@ -78,6 +74,28 @@ pub(super) fn measure(
         found.metrics.set("time.recovery", Metric::within(recovery));
     }
     times
+}
+
+/// Adds the restarts to `catch_ups`. A restart lasts until the node has answered `init`, and for as
+/// long as it then refuses or ignores every read while no fault is active.
+fn add_restarts(run: &FinishedRun, blame: &Blame, catch_ups: &mut CatchUps) {
+    let mut reads = vec![Vec::new(); run.nodes.len()];
+    for read in &run.history.operations {
+        if run.workload.role(read) == Role::Read && blame.is_own_doing(read) {
+            reads[read.node].push(read);
+        }
+    }
+
+    // A node that stays down for good has nothing to catch up with.
+    for downtime in run.downtimes.iter().filter(|each| each.end < Time::MAX) {
+        let mut up = TimeRange::exact(downtime.end.nanos());
+        let reads = &reads[downtime.node];
+        let later = &reads[reads.partition_point(|read| read.invoked < up.at_least)..];
+        if let Some(served @ 1..) = later.iter().position(|read| read.outcome == Outcome::Ok) {
+            up = TimeRange::new(later[served - 1].invoked, later[served].end_time());
+        }
+        catch_ups.add(downtime.node, downtime.start.nanos(), up);
+    }
 }
 
 /// Returns the time from the final heal until the final reads were correct for good.
@@ -103,7 +121,7 @@ fn follow_values(
         run,
         whereabouts: &found.whereabouts,
         blame,
-        messages: propagation.filter(|paths| has_reads && paths.has_all_deliveries()),
+        messages: propagation.filter(|paths| has_reads && paths.has_reliable_deliveries()),
         end_of_load: run.load_period().map_or(0, |period| period.end.nanos()),
     };
 
