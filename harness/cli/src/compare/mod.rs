@@ -249,7 +249,11 @@ impl CompareArguments {
         let flags = self.test.runner.with_seed(&self.test.flags.spec)?;
         let seed = flags.seed().0;
 
-        let mut base_spec = flags.or(&scoreboard_defaults());
+        let mut defaults = scoreboard_defaults();
+        if flags.recovery_frequent == Some(true) {
+            defaults.recovery_fixed = None;
+        }
+        let mut base_spec = flags.or(&defaults);
         // Run to the end even after a violation, so that every node is measured over the same load.
         base_spec.run_to_end = Some(true);
         let contenders = self.contenders(&base_spec, &harness.registry);

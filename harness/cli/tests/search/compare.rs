@@ -465,6 +465,16 @@ fn every_workload_shows_successful_operations_and_their_latency() {
 }
 
 #[test]
+fn frequent_recovery_replaces_the_fixed_one() {
+    let run = Project::new().run(
+        "compare --builtin flood --node-count 3 --time-limit 1 --no-store --recovery-frequent \
+         --assert time.first-success<1s",
+    );
+    assert_eq!(run.status, 0, "{run}");
+    assert!(!run.stderr.contains("no effect"), "{run}");
+}
+
+#[test]
 fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!("--builtin sample:fanout=1,among=others --builtin flood {SHORT}");
