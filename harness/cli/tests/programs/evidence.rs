@@ -133,7 +133,7 @@ fn contender_without_routes_leaves_the_others_their_latency() {
     let words = "compare --node-count 9 --builtin set-hash:among=neighbors";
     let text = output(words, &["--contender", &contender]);
     assert!(
-        text.contains("latencies are missing for file, because"),
+        text.contains("no exact latencies for file, because"),
         "{text}"
     );
     assert!(text.contains(" ms "), "{text}");

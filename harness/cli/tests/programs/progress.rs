@@ -533,10 +533,9 @@ fn outage_counts_only_while_a_majority_is_up_and_connected() {
             });
         let report = assert_valid(&run);
 
-        let Some(Metric::Duration(nanos)) = report.metrics.get("time.longest-outage") else {
-            panic!("{}", report_json(&report));
-        };
-        assert_eq!(Duration::from_nanos(nanos).as_secs(), seconds, "{fault}");
+        let outage = report.metrics.get("time.longest-outage").expect(fault);
+        let ends = outage.ends().map(|millis| millis as u64 / 1000);
+        assert_eq!(ends, [seconds; 2], "{fault}: {outage}");
         assert_eq!(warns_of_outage(&report), seconds > 10, "{fault}");
     }
 }

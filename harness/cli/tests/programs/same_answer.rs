@@ -3,10 +3,11 @@
 //! The tests take the nodes from the registry and the options from `--help`, so that they cover
 //! whatever is added later.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 use swelkie_checkers::catalog::{Source, describe};
+use swelkie_checkers::{Metric, Metrics};
 use swelkie_nodes::registry;
 
 use crate::common::project::Project;
@@ -23,6 +24,11 @@ const OUTPUT_OPTIONS: [&str; 6] = [
 
 fn metrics(report: &Value) -> &Map<String, Value> {
     report["metrics"].as_object().expect("a run has metrics")
+}
+
+fn metrics_with_ranges(report: &Value) -> BTreeMap<String, Metric> {
+    let metrics: Metrics = serde_json::from_value(report["metrics"].clone()).unwrap();
+    metrics.0
 }
 
 /// Asserts that the simulation with the `arguments` has one result with all [`OUTPUT_OPTIONS`].
@@ -44,13 +50,25 @@ fn assert_output_changes_nothing(project: &Project, arguments: &str) {
         );
         assert!(!report["validity"].is_null());
 
-        let mut expected = metrics(&stored).clone();
+        let mut expected = metrics_with_ranges(&stored);
+        let mut found = metrics_with_ranges(&report);
         if options.contains("--no-messages") {
             expected.retain(|name, _| describe(name).source != Source::Paths);
+
+            // The messages can narrow the range of a time that reads measure.
+            for (name, time) in &mut found {
+                if let Some(&narrow) = expected.get(name)
+                    && describe(name).source == Source::Reads
+                    && time.ends()[0] <= narrow.ends()[0]
+                    && narrow.ends()[1] <= time.ends()[1]
+                {
+                    *time = narrow;
+                }
+            }
         } else {
             assert_eq!(report["causes"], stored["causes"], "{arguments} {options}");
         }
-        assert_eq!(metrics(&report), &expected, "{arguments} {options}");
+        assert_eq!(found, expected, "{arguments} {options}");
     }
 }
 

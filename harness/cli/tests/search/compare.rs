@@ -167,7 +167,7 @@ fn tie_of_some_contenders_is_told_apart_from_a_tie_of_all() {
         "--builtin flood --builtin hop-limit:hops=9 --builtin sample:probability=1,back=yes",
     );
     let expected = "flood and hop-limit:hops=9 share the lead in messages, \
-                    but all 3 are too close to rank by median latency.";
+                    but all 3 are too close to rank by median time to all nodes.";
     assert!(answer.ends_with(expected), "{answer}");
 }
 
