@@ -91,7 +91,7 @@ fn advise(
     let range = match found.metrics.get(assertion.name()) {
         Some(Metric::Range { range, .. }) => range,
         None if *metric == RECOVERY_TIME && run.workload.properties().final_state.is_none() => {
-            return Some("this workload has no state to catch up on; limit time.first-success");
+            return Some("to check how soon requests succeed again, limit time.first-success");
         }
         None if *metric == RECOVERY_TIME && run.recovery_kind == RecoveryKind::Fixed => {
             return found
