@@ -62,6 +62,20 @@ impl Metric {
         Metric::Range { range, number }
     }
 
+    /// Returns the mean of some values of one metric, or `None` if there are none. Ranges are
+    /// averaged end by end.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn mean(values: &[Metric]) -> Option<Metric> {
+        let sum: f64 = values.iter().map(|value| value.as_f64()).sum();
+        let number = sum / values.len() as f64;
+        if values.first()?.range().is_none() {
+            return Some(Metric::Number(number));
+        }
+        let range = TimeRange::mean(values.iter().filter_map(|value| value.range()))?;
+        Some(Metric::with_number(range, to_nanos(number)))
+    }
+
     /// Returns the bounds of a duration, which are equal if it is exact.
     #[must_use]
     pub fn range(self) -> Option<TimeRange> {

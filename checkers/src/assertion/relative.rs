@@ -164,8 +164,8 @@ pub fn format_change(old: f64, new: f64) -> Option<String> {
     let percent = (new - old) / old * 100.0;
     let decimals = match percent.abs() {
         20.0.. => 0,
-        0.1.. => 1,
-        _ => 3,
+        0.05.. => 1,
+        _ => return Some("about 0%".to_owned()),
     };
     percent
         .is_finite()

@@ -25,6 +25,12 @@ pub struct TestChanges {
     pub unpaired_runs: u64,
     /// `true` if the baseline had another kind of recovery.
     pub has_other_recovery: bool,
+    /// `true` if the runs were in real time, so that their times are not judged.
+    #[serde(default)]
+    pub is_live: bool,
+    /// The operations that succeeded in a run of the baseline and now, if they are clearly fewer now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fewer_operations: Option<[f64; 2]>,
     /// The runs whose verdict has changed.
     pub verdicts: Vec<VerdictChange>,
     /// The compared metrics.
@@ -93,6 +99,7 @@ pub enum Trend {
     Worse,
     /// The figure has clearly changed, but neither direction is better for this metric.
     Changed,
-    /// A run lacks the figure, or the figure would mislead, because its run failed or was cut short.
+    /// A run lacks the figure, or the figure would mislead, because a run failed, served less or
+    /// was cut short. Times of live runs are not comparable either.
     NotComparable,
 }

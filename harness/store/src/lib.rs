@@ -20,7 +20,7 @@ pub mod embedded;
 mod exit_status;
 pub mod journal;
 mod layout;
-mod migration;
+pub mod migration;
 mod offset_mistake;
 pub mod output;
 pub mod paths;

@@ -2,7 +2,7 @@
 
 use swelkie_checkers::catalog::{RECOVERY_TIME, STABLE_LATENCY, describe};
 use swelkie_checkers::set_full::read_gap;
-use swelkie_checkers::{Metric, Nanos, TimeRange};
+use swelkie_checkers::{Metric, Metrics, Nanos, TimeRange};
 
 use crate::report::Report;
 
@@ -15,20 +15,28 @@ pub(crate) fn add_ranges(report: &mut Report) {
         source.mark_upper_bounds(&mut report.metrics);
     }
 
-    let gap = read_gap(report.spec.workload(), &report.metrics).unwrap_or(Nanos::MAX);
+    add_stable_ranges(report.spec.workload(), &mut report.metrics);
+
     let catch_ups = || report.faults.iter().filter_map(|fault| fault.catch_up);
     for (name, metric) in &mut report.metrics.0 {
-        let Metric::Duration(number) = *metric else {
-            continue;
-        };
-        let range = match *describe(name) {
-            STABLE_LATENCY => TimeRange::new(number, gap),
+        if let Metric::Duration(number) = *metric
+            && *describe(name) == RECOVERY_TIME
+        {
             // The number was either the lower end of a fault's catch-up, or an upper bound.
-            RECOVERY_TIME => catch_ups()
-                .find(|time| time.at_least == number && number > 0)
-                .unwrap_or(TimeRange::new(0, number)),
-            _ => continue,
-        };
-        *metric = Metric::with_number(range, number);
+            let catch_up = catch_ups().find(|time| time.at_least == number && number > 0);
+            *metric = Metric::with_number(catch_up.unwrap_or(TimeRange::new(0, number)), number);
+        }
+    }
+}
+
+/// Turns each stable latency of version 0 that is shorter than the time between reads into a range.
+pub fn add_stable_ranges(workload: &str, metrics: &mut Metrics) {
+    let gap = read_gap(workload, metrics).unwrap_or(Nanos::MAX);
+    for (name, metric) in &mut metrics.0 {
+        if let Metric::Duration(number) = *metric
+            && *describe(name) == STABLE_LATENCY
+        {
+            *metric = Metric::with_number(TimeRange::new(number, gap), number);
+        }
     }
 }

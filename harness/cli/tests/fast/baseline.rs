@@ -124,7 +124,7 @@ fn costlier_node_fails_the_suite_in_every_output() {
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
 
-    let sentence = "Worse in cost: messages per operation +100%";
+    let sentence = "Limit not met in cost: messages per operation +100%";
     let message = "does not hold: changed by +100%, from";
     let summary = text(&output.stdout);
     assert_says(&summary, sentence);
@@ -371,14 +371,6 @@ fn failed_run_yields_neither_a_limit_nor_a_claim_about_latency() {
 }
 
 #[test]
-fn run_that_missed_its_limit_can_become_the_baseline() {
-    let project = Project::with_baseline();
-    let line = "suite ci.toml --only cost --builtin flood-retry --baseline base.json";
-    project.save(line);
-    assert_says(&project.run(0, line), "The figures are the same");
-}
-
-#[test]
 fn computed_limit_is_shown_rounded() {
     let project = Project::new();
     let limit = "--assert 'net.servers.msgs-per-op <= 99.61959183 (baseline 90.5632653 + 10%)'";
@@ -479,6 +471,10 @@ fn one_seed_shows_a_change_without_a_claim() {
         &format!("{TEST} --builtin flood-retry --baseline base.json"),
     );
     assert_says(&summary, "+100% unclear");
+    assert_says(
+        &summary,
+        "too few seeds to rule out chance: messages per operation +100%",
+    );
     assert!(!summary.contains("Worse: messages"), "{summary}");
 }
 

@@ -63,10 +63,10 @@ fn assert_includes(new: &Value, old: &Value, path: &str) {
                 assert_includes(&new[index], item, &format!("{path}[{index}]"));
             }
         }
-        // Parsing may change the last digit of a fraction.
+        // Parsing may change the last digit of a fraction, and a mean time is in whole nanoseconds.
         Value::Number(number) if number.is_f64() => {
             let expected = number.as_f64().unwrap();
-            let is_close = |found: f64| (found - expected).abs() <= expected.abs() * 1e-12;
+            let is_close = |found: f64| (found - expected).abs() <= expected.abs() * 1e-7;
             assert!(new.as_f64().is_some_and(is_close), "{path}: {new} != {old}");
         }
         _ => assert_eq!(new, old, "{path}"),

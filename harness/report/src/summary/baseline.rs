@@ -15,6 +15,8 @@ use super::{FAINT, Overview, SummaryWriter, validity_label};
 const MAX_NAME: usize = 48;
 /// The maximum number of seeds, or of new tests, that a sentence lists.
 const MAX_LISTED: usize = 5;
+/// The factor by which a figure must change to be named although chance could explain that.
+const LARGE_CHANGE: f64 = 1.2;
 
 /// Returns the sentences that say what has changed, with the bad news first.
 pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
@@ -39,16 +41,26 @@ pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
                 about(test)
             ));
         }
+        if let Some([old, new]) = test.fewer_operations {
+            lines.push(format!(
+                "Fewer operations succeeded{} ({} per run instead of {}), so no figure counts as \
+                 better.",
+                about(test),
+                three_digits(new),
+                three_digits(old)
+            ));
+        }
     }
-    for claim in ["Worse", "Limit not met", "Changed", "Better"] {
+    for claim in Claim::ALL {
         for test in &changes.tests {
             let figures = test
                 .figures
                 .iter()
-                .filter(|figure| claim_of(figure) == Some(claim));
+                .filter(|figure| Claim::of(figure) == Some(claim));
             let phrases: Vec<String> = figures.map(describe).collect();
             if !phrases.is_empty() {
-                lines.push(format!("{claim}{}: {}.", about(test), phrases.join(", ")));
+                let opening = claim.opening();
+                lines.push(format!("{opening}{}: {}.", about(test), phrases.join(", ")));
             }
         }
     }
@@ -69,15 +81,59 @@ pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
     lines
 }
 
-/// Returns the words that start the sentence about `figure`, if it gets one.
-fn claim_of(figure: &FigureChange) -> Option<&'static str> {
-    match figure.trend {
-        Trend::Worse => Some("Worse"),
-        _ if figure.missed_limit => Some("Limit not met"),
-        Trend::Changed => Some("Changed"),
-        Trend::Better => Some("Better"),
-        Trend::Same | Trend::Unclear | Trend::NotComparable => None,
+/// What a sentence says about a figure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Claim {
+    MissedLimit,
+    Worse,
+    Changed,
+    Better,
+    /// The figure has moved a lot, but the seeds do not rule out chance.
+    Moved,
+}
+
+impl Claim {
+    /// The claims in the order of their sentences.
+    const ALL: [Claim; 5] = [
+        Claim::MissedLimit,
+        Claim::Worse,
+        Claim::Changed,
+        Claim::Better,
+        Claim::Moved,
+    ];
+
+    fn of(figure: &FigureChange) -> Option<Claim> {
+        match figure.trend {
+            _ if figure.missed_limit => Some(Claim::MissedLimit),
+            Trend::Worse => Some(Claim::Worse),
+            Trend::Changed => Some(Claim::Changed),
+            Trend::Better => Some(Claim::Better),
+            Trend::Unclear if has_moved_a_lot(figure) => Some(Claim::Moved),
+            Trend::Same | Trend::Unclear | Trend::NotComparable => None,
+        }
     }
+
+    fn opening(self) -> &'static str {
+        match self {
+            Claim::MissedLimit => "Limit not met",
+            Claim::Worse => "Worse",
+            Claim::Changed => "Changed",
+            Claim::Better => "Better",
+            Claim::Moved => "Changed a lot, but too few seeds to rule out chance",
+        }
+    }
+}
+
+fn has_moved_a_lot(figure: &FigureChange) -> bool {
+    let [[old_low, old_high], [new_low, new_high]] = [
+        (figure.baseline, figure.baseline_range),
+        (figure.current, figure.current_range),
+    ]
+    .map(|(number, range)| match range {
+        Some(range) => Metric::within(range).ends(),
+        None => [number.unwrap_or_default(); 2],
+    });
+    new_low > old_high * LARGE_CHANGE || old_low > new_high * LARGE_CHANGE
 }
 
 /// Returns the sentence for results of which nothing can be claimed, if any were compared.
@@ -86,12 +142,12 @@ fn describe_no_change(changes: &Changes) -> Option<&'static str> {
     let trends: Vec<Trend> = figures.map(|figure| figure.trend).collect();
     if trends.is_empty() {
         None
+    } else if changes.tests.iter().any(has_unjudged_times) {
+        Some("No clear difference from the baseline, but the times of live runs are not judged.")
     } else if trends.contains(&Trend::NotComparable) {
         Some("Some figures cannot be compared with the baseline.")
     } else if !trends.contains(&Trend::Unclear) {
         Some("The figures are the same as in the baseline.")
-    } else if changes.tests.iter().all(|test| test.paired_runs <= 1) {
-        Some("The figures differ from the baseline, but one seed is too few to rule out chance.")
     } else {
         Some("No clear difference from the baseline.")
     }
@@ -191,7 +247,7 @@ fn remark(figure: &FigureChange) -> &'static str {
 fn notes(changes: &Changes) -> Vec<String> {
     let tests = || changes.tests.iter();
     let figures = || tests().flat_map(|test| &test.figures);
-    let shows = |trend| figures().any(|figure| figure.trend == trend && !figure.missed_limit);
+    let is_unclear = |figure: &FigureChange| figure.trend == Trend::Unclear && !figure.missed_limit;
     let unpaired: u64 = tests().map(|test| test.unpaired_runs).sum();
     let unpaired_runs = counted(unpaired, "run", "runs");
 
@@ -201,12 +257,16 @@ fn notes(changes: &Changes) -> Vec<String> {
             "each figure is the mean over a test's runs",
         ),
         (
-            shows(Trend::Unclear),
+            figures().any(is_unclear),
             "unclear: the change is too small to tell, or could be chance; more seeds may decide it",
         ),
         (
-            shows(Trend::NotComparable),
-            "not comparable: a run has failed, or has not measured the whole figure",
+            tests().any(has_unjudged_times),
+            "live times are not comparable, because they follow the load of the machine; use --sim",
+        ),
+        (
+            tests().any(has_misleading_figures),
+            "not comparable: a run has failed, has served fewer operations, or lacks the figure",
         ),
         (
             figures().any(|figure| figure.is_cut_short),
@@ -223,6 +283,25 @@ fn notes(changes: &Changes) -> Vec<String> {
     ];
     let applicable = notes.into_iter().filter(|(applies, _)| *applies);
     applicable.map(|(_, note)| note.to_owned()).collect()
+}
+
+/// Returns `true` if `figure` is not judged because it is a time of a live run of `test`.
+fn is_live_time(test: &TestChanges, figure: &FigureChange) -> bool {
+    test.is_live && figure.unit == Unit::Milliseconds
+}
+
+fn incomparable(test: &TestChanges) -> impl Iterator<Item = &FigureChange> {
+    let figures = test.figures.iter();
+    figures.filter(|figure| figure.trend == Trend::NotComparable)
+}
+
+fn has_unjudged_times(test: &TestChanges) -> bool {
+    incomparable(test).any(|figure| is_live_time(test, figure))
+}
+
+/// Returns `true` if a figure of `test` is not comparable for a reason without a note of its own.
+fn has_misleading_figures(test: &TestChanges) -> bool {
+    !test.has_other_recovery && incomparable(test).any(|figure| !is_live_time(test, figure))
 }
 
 /// Writes the sentences of the [`overview`], as a continuation of the verdict.

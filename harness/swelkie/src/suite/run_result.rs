@@ -14,7 +14,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::TestCase;
-use super::baseline::select_figures;
+use super::figures::select_figures;
 use super::worst::tracked_metrics;
 
 /// The result of one run of a test, which may have been skipped.

@@ -11,7 +11,6 @@
 
 mod changes;
 mod conditions;
-mod figures;
 mod identity;
 mod read;
 
@@ -24,13 +23,12 @@ use swelkie_protocol::text::short;
 use swelkie_spec::{Keep, Key, RunSpec, UsageError};
 
 use self::conditions::Conditions;
-use self::figures::RunFigures;
+use super::figures::RunFigures;
 use super::{Seeds, TestCase, format_seeds};
 use crate::plan::{Plan, catalog};
 
 pub(super) use changes::compare;
 pub use changes::compare_run;
-pub(super) use figures::select_figures;
 pub use identity::TestId;
 pub use read::{ReadBaselineError, embed_input_files};
 
@@ -353,7 +351,7 @@ impl TestBaseline {
 }
 
 /// Iterates over the limits of `spec` that need a baseline.
-fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = &Assertion> {
+pub(super) fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = &Assertion> {
     let limits = spec.assertions().iter();
     limits.filter(|limit| limit.needs_baseline())
 }

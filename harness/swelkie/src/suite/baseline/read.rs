@@ -21,7 +21,7 @@ use crate::suite::json::VERSION;
 /// The name of the baseline in the directory of a stored suite.
 const SUITE_FILE: &str = "baseline.json";
 
-/// The largest figure that a baseline may have. The test for chance would overflow beyond it.
+/// The largest figure that a baseline may have. A sum of counts could overflow beyond it.
 const MAX_FIGURE: f64 = 1e11;
 
 /// An error from [`Baseline::read`].
@@ -129,7 +129,9 @@ fn read(path: &Path) -> Result<Baseline, Reason> {
     for test in &mut baseline.tests {
         test.runs.retain(|run| run.validity.is_some());
         test.runs.sort_by_key(|run| (run.seed, run.repetition));
-        test.runs.iter_mut().for_each(RunFigures::remove_outdated);
+        for run in &mut test.runs {
+            run.migrate(test.spec.workload());
+        }
     }
     let runs = || baseline.tests.iter().flat_map(|test| &test.runs);
     if runs().next().is_none() {

@@ -2,7 +2,7 @@
 //!
 //! The conclusion says how reliable the most reliable contenders were, which of those was the
 //! cheapest and the fastest, and why the other contenders are ruled out. It names a single winner
-//! by a metric only if the [evidence](super::evidence) shows that it beats the other most reliable
+//! by a metric only if the [judge](crate::suite::judge) shows that it beats the other most reliable
 //! contenders by that metric. A contender is one of the programs or built-in nodes being compared.
 //! With `--assert`, the winner is the cheapest of those contenders that met the limits.
 //! Otherwise, a comparison with `--vary` names the settings that no other beats.
@@ -12,15 +12,12 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity, three_digits};
 use swelkie_protocol::units::percent;
 
-use super::evidence::{acknowledged, is_lower, loses_more, most_reliable, refuses_more};
+use super::choice::{Choice, compare_scores, leaders};
+use super::contender::{Contender, ContenderOutcome};
 use super::latency::{MAX, MEDIAN};
-use super::limits::meets_limits;
 use super::table::format_operations;
-use super::{
-    ContenderOutcome, LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure,
-    messages_per_value, reached_all, registry_entry, reports, successful_operations,
-};
-use crate::suite::TestResults;
+use super::{LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
+use crate::suite::Counts;
 
 /// The maximum number of contenders that a sentence names in one list.
 const MAX_NAMED: usize = 3;
@@ -55,14 +52,17 @@ pub(super) struct Conclusion {
 impl Ranking<'_> {
     /// Returns the summary of the table. It is empty if no run was completed.
     pub(super) fn conclusion(&self) -> Conclusion {
-        let nodes: Vec<&TestResults> = self.results.tests.iter().collect();
-        let counts = nodes.iter().map(|node| node.counts().completed());
+        let nodes: Vec<&Contender> = self.contenders.iter().collect();
+        let counts = nodes
+            .iter()
+            .map(|node| Counts::from_runs(node.runs).completed());
         let Some(runs) = counts.filter(|&count| count > 0).min() else {
             return Conclusion::default();
         };
 
         let mut writer = Writer {
             ranking: self,
+            choice: &self.choice(),
             has_ties: false,
         };
         let recommendations = match self.kind {
@@ -84,46 +84,6 @@ impl Ranking<'_> {
         };
         Conclusion { sentences, advice }
     }
-
-    /// Returns the most reliable contenders that no other beats. The result is empty unless they
-    /// are the answer: the contenders come from `--vary`, there are no limits, and both metrics
-    /// were measured.
-    pub(super) fn unbeaten(&self) -> Vec<&TestResults<'_>> {
-        if !self.is_varied() || self.has_limits() {
-            return Vec::new();
-        }
-
-        let metric = self.second_metric();
-        let nodes: Vec<&TestResults> = self.results.tests.iter().collect();
-        let mut reliable = most_reliable(&nodes);
-        if reliable
-            .iter()
-            .any(|node| measure(node, metric, self.source).is_none())
-        {
-            return Vec::new();
-        }
-        reliable.retain(|node| !self.is_beaten(node, metric));
-        reliable
-    }
-
-    /// Returns `true` if some contenders come from `--vary`.
-    pub(super) fn is_varied(&self) -> bool {
-        let mut tests = self.results.suite.iter();
-        tests.any(|test| !test.settings.is_empty())
-    }
-
-    fn has_limits(&self) -> bool {
-        let mut tests = self.results.suite.iter();
-        tests.any(|test| !test.spec.assertions().is_empty())
-    }
-
-    /// Returns the metric that is weighed against the messages.
-    fn second_metric(&self) -> RankingMetric {
-        match self.metric {
-            RankingMetric::Messages | RankingMetric::Lost => RankingMetric::MedianLatency,
-            other => other,
-        }
-    }
 }
 
 /// The reason why a contender cannot win.
@@ -141,25 +101,26 @@ enum Shortfall {
 /// Writes the sentences of a [`Conclusion`].
 struct Writer<'a> {
     ranking: &'a Ranking<'a>,
+    choice: &'a Choice<'a, 'a>,
     /// `true` if some contenders could not be told apart.
     has_ties: bool,
 }
 
 impl Writer<'_> {
-    fn names(&self, nodes: &[&TestResults]) -> String {
+    fn names(&self, nodes: &[&Contender]) -> String {
         let names: Vec<String> = nodes.iter().map(|node| self.ranking.label(node)).collect();
         list(&names, MAX_NAMED)
     }
 
     /// Returns the sentences about a comparison of `nodes`.
-    fn compare(&mut self, nodes: &[&TestResults]) -> Vec<String> {
-        // Judge reliability before the limits. Losing values or refusing requests would otherwise
-        // be a way to meet a limit, and to win.
-        let reliable = most_reliable(nodes);
-        let mut eligible = reliable.clone();
-        eligible.retain(|node| meets_limits(node));
+    fn compare(&mut self, nodes: &[&Contender]) -> Vec<String> {
+        let Choice {
+            reliable, eligible, ..
+        } = self.choice;
         let has_limits = self.ranking.has_limits();
-        let contenders = if reliable.len() < nodes.len() {
+        let contenders = if self.choice.prefers_valid {
+            "valid contenders"
+        } else if reliable.len() < nodes.len() {
             "most reliable contenders"
         } else {
             "contenders"
@@ -173,75 +134,61 @@ impl Writer<'_> {
                 sentences.push(self.describe_achievement(&self.names(&[only]), only));
             }
             // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
-            _ if eligible.iter().all(|node| reached_all(node) == Some(0.0)) => {
-                let names = self.names(&eligible);
-                sentences.push(format!("{names} {}.", describe_reach(&eligible)));
+            _ if eligible.iter().all(|node| node.reached_all() == Some(0.0)) => {
+                let names = self.names(eligible);
+                sentences.push(format!("{names} {}.", describe_reach(eligible)));
             }
-            _ if has_limits => {
-                // The user is choosing a node that should pass these limits in a test, so prefer a
-                // valid one to one that loses values, even if it loses too few to be less reliable.
-                let mut valid = eligible.clone();
-                valid.retain(|node| ContenderOutcome::of(node) == ContenderOutcome::Passed);
-                sentences.extend(if (1..eligible.len()).contains(&valid.len()) {
-                    self.name_cheapest(&valid, "valid contenders")
-                } else {
-                    self.name_cheapest(&eligible, contenders)
-                });
+            _ if has_limits => sentences.extend(self.name_cheapest(eligible, contenders)),
+            _ if !self.choice.unbeaten.is_empty() => {
+                sentences.extend(self.name_unbeaten(contenders));
             }
             _ => {
-                if let Some(answer) = self.name_unbeaten(&reliable) {
-                    sentences.extend(answer);
-                } else {
-                    let (subject, among) = match nodes.len() {
-                        count if count > reliable.len() => (self.names(&reliable), "Of these, "),
-                        2 => ("Both contenders".to_owned(), ""),
-                        count => (format!("All {count} contenders"), ""),
-                    };
-                    sentences.push(format!("{subject} {}.", describe_reach(&reliable)));
-                    sentences.extend(self.name_winners(&reliable, among));
-                }
+                let (subject, among) = match nodes.len() {
+                    count if count > eligible.len() => (self.names(eligible), "Of these, "),
+                    2 => ("Both contenders".to_owned(), ""),
+                    count => (format!("All {count} contenders"), ""),
+                };
+                sentences.push(format!("{subject} {}.", describe_reach(eligible)));
+                sentences.extend(self.name_winners(eligible, among));
             }
         }
-        sentences.extend(self.describe_others(nodes, &reliable));
+        sentences.extend(self.describe_others(nodes));
         sentences
     }
 
-    /// Names the [unbeaten](Ranking::unbeaten) contenders, if there are any, and says what they
-    /// achieved. `reliable` are the most reliable contenders.
-    fn name_unbeaten(&mut self, reliable: &[&TestResults]) -> Option<Vec<String>> {
+    /// Names the [unbeaten](Choice::unbeaten) contenders, and says what they achieved. `contenders`
+    /// says from which contenders they were chosen.
+    fn name_unbeaten(&mut self, contenders: &str) -> [String; 2] {
         let ranking = self.ranking;
-        let unbeaten = ranking.unbeaten();
+        let unbeaten = &self.choice.unbeaten;
         let names: Vec<String> = unbeaten.iter().map(|node| ranking.label(node)).collect();
         let verb = if unbeaten.len() == 1 { "is" } else { "are" };
         let mut claim = format!(
             "{} {verb} unbeaten on messages and {}",
             list(&names, MAX_UNBEATEN),
-            ranking.second_metric().noun(ranking.source)
+            self.choice.second_metric.noun(ranking.source)
         );
-        if reliable.len() < ranking.results.tests.len() {
-            claim += " among the most reliable contenders";
+        if self.choice.eligible.len() < ranking.contenders.len() {
+            claim += &format!(" among the {contenders}");
         }
         claim.push('.');
 
-        match unbeaten[..] {
-            [] => None,
-            [only] => Some(vec![claim, self.describe_achievement("It", only)]),
-            _ => {
-                let reach = format!("They {}.", describe_reach(&unbeaten));
-                let winners = self.name_winners(&unbeaten, "Of these, ");
-                Some(vec![claim, [reach].into_iter().chain(winners).join(" ")])
-            }
+        if let [only] = unbeaten[..] {
+            return [claim, self.describe_achievement("It", only)];
         }
+        let reach = format!("They {}.", describe_reach(unbeaten));
+        let winners = self.name_winners(unbeaten, "Of these, ");
+        [claim, [reach].into_iter().chain(winners).join(" ")]
     }
 
     /// Names the cheapest of the `eligible` nodes, which have met the limits, and describes it.
     /// `contenders` says from which contenders they were chosen.
-    fn name_cheapest(&mut self, eligible: &[&TestResults], contenders: &str) -> [String; 2] {
+    fn name_cheapest(&mut self, eligible: &[&Contender], contenders: &str) -> [String; 2] {
         let (metric, superlative) = match self.ranking.metric {
             RankingMetric::Bytes => (RankingMetric::Bytes, "cheapest in bytes"),
             _ => (RankingMetric::Messages, "cheapest"),
         };
-        let leaders = leaders(eligible, metric, self.ranking.source);
+        let leaders = leaders(eligible, metric);
         let Some((&cheapest, rivals)) = leaders.split_first() else {
             let names = self.names(eligible);
             return [
@@ -264,15 +211,17 @@ impl Writer<'_> {
     }
 
     /// States what `node` achieved, and what that cost.
-    fn describe_achievement(&self, subject: &str, node: &TestResults) -> String {
+    fn describe_achievement(&self, subject: &str, node: &Contender) -> String {
         let source = self.ranking.source;
         let mut costs = Vec::new();
         if let Some((messages, unit)) = self.messages(node) {
             let messages = quantity(messages, "message", "messages");
             costs.push(format!("{messages} per {unit}"));
         }
-        if let Some(latency) = measure(node, RankingMetric::MedianLatency, source) {
-            let latency = RankingMetric::MedianLatency.format(latency.median);
+        if let Some(latency) = node.measure(RankingMetric::MedianLatency)
+            && latency.is_known()
+        {
+            let latency = RankingMetric::MedianLatency.format(latency.mean);
             costs.push(format!("a {} of {latency}", source.label(MEDIAN)));
         }
 
@@ -285,28 +234,27 @@ impl Writer<'_> {
 
     /// Returns the number of messages that `node` sent per value, with the name of that unit. If
     /// there is no such figure, returns the messages per operation.
-    fn messages(&self, node: &TestResults) -> Option<(f64, &'static str)> {
-        if let Some(messages) = messages_per_value(node) {
-            return Some((messages.median, "value"));
-        }
-        let messages = measure(node, RankingMetric::Messages, self.ranking.source)?;
-        Some((messages.median, "operation"))
+    fn messages(&self, node: &Contender) -> Option<(f64, &'static str)> {
+        let unit = match node.messages_per_value {
+            Some(_) => "value",
+            None => "operation",
+        };
+        Some((node.cost()?.mean.as_f64(), unit))
     }
 
     /// Returns a sentence that names the cheapest and the fastest of `nodes`. If it names any
     /// contender, the sentence starts with the prefix `among`. Returns `None` if neither metric has
     /// any leaders.
-    fn name_winners(&mut self, nodes: &[&TestResults], among: &str) -> Option<String> {
-        // Name the winners by two metrics: the messages, and the metric that the user sorts by. If
-        // the user sorts by messages or lost values, the second metric is the median latency.
-        let metrics = match self.ranking.metric {
-            RankingMetric::Messages | RankingMetric::Lost => {
-                [RankingMetric::Messages, RankingMetric::MedianLatency]
-            }
-            other => [other, RankingMetric::Messages],
+    fn name_winners(&mut self, nodes: &[&Contender], among: &str) -> Option<String> {
+        // The metric that the user sorts by comes first.
+        let second_metric = self.choice.second_metric;
+        let metrics = if self.ranking.metric == second_metric {
+            [second_metric, RankingMetric::Messages]
+        } else {
+            [RankingMetric::Messages, second_metric]
         };
 
-        let leaders = metrics.map(|metric| leaders(nodes, metric, self.ranking.source));
+        let leaders = metrics.map(|metric| leaders(nodes, metric));
         self.has_ties |= leaders.iter().any(|leaders| leaders.len() > 1);
 
         let mut clauses = Vec::new();
@@ -326,7 +274,7 @@ impl Writer<'_> {
                         format!("{} {predicate}", self.names(leaders))
                     });
                 }
-                _ if !are_close(leaders, metric, self.ranking.source) => {
+                _ if !are_close(leaders, metric) => {
                     if leaders.len() == nodes.len() {
                         open.push(metric.noun(self.ranking.source));
                     } else {
@@ -380,15 +328,15 @@ impl Writer<'_> {
     }
 
     /// Says that `node` is the best by `metric`, as the predicate of a sentence.
-    fn describe_best(&self, node: &TestResults, metric: RankingMetric) -> Option<String> {
+    fn describe_best(&self, node: &Contender, metric: RankingMetric) -> Option<String> {
         let noun = metric.noun(self.ranking.source);
-        let value = metric.format(measure(node, metric, self.ranking.source)?.median);
+        let value = metric.format(node.measure(metric)?.mean);
         Some(match metric {
             RankingMetric::Messages => {
                 let (messages, unit) = self.messages(node)?;
                 format!(
                     "sent the fewest {noun} ({} per {unit})",
-                    metric.format(messages)
+                    three_digits(messages)
                 )
             }
             RankingMetric::Bytes => format!("sent the fewest {noun} ({value} per operation)"),
@@ -398,19 +346,11 @@ impl Writer<'_> {
         })
     }
 
-    /// Returns a sentence that says which `nodes` are ruled out and why, or `None` if all of them
-    /// are `reliable` and have met the limits.
-    fn describe_others(&self, nodes: &[&TestResults], reliable: &[&TestResults]) -> Option<String> {
-        let mut groups: Vec<(Shortfall, Vec<&TestResults>)> = Vec::new();
+    /// Returns a sentence that says which `nodes` are ruled out and why, or `None` if none are.
+    fn describe_others(&self, nodes: &[&Contender]) -> Option<String> {
+        let mut groups: Vec<(Shortfall, Vec<&Contender>)> = Vec::new();
         for &node in nodes {
-            let is_reliable = reliable
-                .iter()
-                .any(|other| other.test.name == node.test.name);
-            let shortfall = if !is_reliable {
-                self.find_shortfall(node, nodes, reliable)
-            } else if !meets_limits(node) {
-                Shortfall::MissedLimit
-            } else {
+            let Some(shortfall) = self.find_shortfall(node) else {
                 continue;
             };
             match groups.iter_mut().find(|(other, _)| *other == shortfall) {
@@ -426,7 +366,7 @@ impl Writer<'_> {
     }
 
     /// Returns a clause that says that `nodes` have this `shortfall`.
-    fn describe_shortfall(&self, shortfall: Shortfall, nodes: &[&TestResults]) -> String {
+    fn describe_shortfall(&self, shortfall: Shortfall, nodes: &[&Contender]) -> String {
         let mut text = self.names(nodes);
         match shortfall {
             Shortfall::Failed => text += " failed",
@@ -438,7 +378,7 @@ impl Writer<'_> {
                 text += " had fewer successful operations";
                 let counts = nodes
                     .iter()
-                    .map(|node| Some(successful_operations(node)?.median));
+                    .map(|node| Some(node.successful_operations()?.mean.as_f64()));
                 if let Some(range) = format_range(counts, format_operations) {
                     text += &format!(" ({range} per run)");
                 }
@@ -448,7 +388,7 @@ impl Writer<'_> {
                     text += " sent fewer messages";
                     let costs = nodes
                         .iter()
-                        .map(|node| Some(messages_per_value(node)?.median));
+                        .map(|node| Some(node.messages_per_value?.mean.as_f64()));
                     if let Some(range) = format_range(costs, three_digits) {
                         text += &format!(" ({range} per value)");
                     }
@@ -456,7 +396,7 @@ impl Writer<'_> {
                 }
 
                 text += " lost more values";
-                let shares = nodes.iter().map(|node| reached_all(node));
+                let shares = nodes.iter().map(|node| node.reached_all());
                 if let Some(range) = format_range(shares, percent) {
                     text += &format!(" ({range} reached all nodes)");
                 }
@@ -465,43 +405,50 @@ impl Writer<'_> {
         text
     }
 
-    /// Returns the reason why `node` is not in `reliable`. `nodes` are all contenders.
-    fn find_shortfall(
-        &self,
-        node: &TestResults,
-        nodes: &[&TestResults],
-        reliable: &[&TestResults],
-    ) -> Shortfall {
-        match ContenderOutcome::of(node) {
-            ContenderOutcome::Failed => return Shortfall::Failed,
-            ContenderOutcome::Unknown => return Shortfall::Unknown,
-            ContenderOutcome::Skipped => return Shortfall::Skipped,
+    /// Returns the reason why `node` cannot win, if there is one.
+    fn find_shortfall(&self, node: &Contender) -> Option<Shortfall> {
+        match node.outcome {
+            ContenderOutcome::Failed => return Some(Shortfall::Failed),
+            ContenderOutcome::Unknown => return Some(Shortfall::Unknown),
+            ContenderOutcome::Skipped => return Some(Shortfall::Skipped),
             ContenderOutcome::Passed | ContenderOutcome::LostValues => {}
         }
+        if node.is_among(&self.choice.eligible) {
+            return None;
+        }
 
-        let mut measured = nodes
-            .iter()
-            .filter(|other| ContenderOutcome::of(other).is_comparable());
-        if measured.clone().any(|other| refuses_more(node, other)) {
-            return Shortfall::RefusedValues;
+        if !node.is_among(&self.choice.reliable) {
+            let rivals = self.ranking.contenders.iter();
+            let mut rivals = rivals.filter(|rival| rival.outcome.is_comparable());
+            if rivals
+                .clone()
+                .any(|rival| node.sample.refuses_more(&rival.sample))
+            {
+                return Some(Shortfall::RefusedValues);
+            }
+            if !rivals.any(|rival| node.sample.loses_more(&rival.sample)) {
+                return Some(Shortfall::FewerOperations);
+            }
+        } else if !node.meets_limits {
+            return Some(Shortfall::MissedLimit);
         }
-        if !measured.any(|other| loses_more(node, other)) {
-            return Shortfall::FewerOperations;
-        }
-        let is_cheaper = reliable
-            .iter()
-            .all(|other| is_lower(node, other, RankingMetric::Messages, self.ranking.source));
-        Shortfall::LostValues { is_cheaper }
+
+        let rivals = self.choice.reliable.iter();
+        let cheapest = rivals
+            .filter(|rival| rival.test.name != node.test.name)
+            .min_by(|a, b| compare_scores(a, b, RankingMetric::Messages));
+        let is_cheaper =
+            cheapest.is_some_and(|rival| node.is_lower(rival, RankingMetric::Messages));
+        Some(Shortfall::LostValues { is_cheaper })
     }
 
     /// Recommends the [`FIRST_CHOICE`], and the `strategies` that improve on it. Returns `None` if the
     /// first choice has not passed.
-    fn recommend(&mut self, strategies: &[&TestResults]) -> Option<Vec<String>> {
-        let source = self.ranking.source;
+    fn recommend(&mut self, strategies: &[&Contender]) -> Option<Vec<String>> {
         let mut candidates = strategies.to_vec();
         candidates.retain(|node| {
-            ContenderOutcome::of(node) == ContenderOutcome::Passed
-                && meets_limits(node)
+            node.outcome == ContenderOutcome::Passed
+                && node.meets_limits
                 && Tolerance::from_test(node.test) == Tolerance::LossAndKills
         });
         let first = *candidates.iter().find(|node| {
@@ -516,19 +463,13 @@ impl Writer<'_> {
             ("sends too many messages", RankingMetric::Messages),
             ("is too slow", RankingMetric::MedianLatency),
         ] {
-            let leaders = leaders(&candidates, metric, source);
-            let Some(&best) = leaders
-                .first()
-                .filter(|best| is_lower(best, first, metric, source))
-            else {
+            let leaders = leaders(&candidates, metric);
+            let Some(&best) = leaders.first().filter(|best| best.is_better(first, metric)) else {
                 continue;
             };
 
-            let [own, other] = [
-                measure(best, metric, source)?,
-                measure(first, metric, source)?,
-            ]
-            .map(|figure| metric.format(figure.median));
+            let [own, other] = [best.measure(metric)?, first.measure(metric)?]
+                .map(|figure| metric.format(figure.mean));
             let unit = if metric.is_latency() {
                 ""
             } else {
@@ -538,7 +479,7 @@ impl Writer<'_> {
             if leaders.len() > 1 {
                 self.has_ties = true;
                 let others = counted(leaders.len() as u64 - 1, "other", "others");
-                figures += &if are_close(&leaders, metric, source) {
+                figures += &if are_close(&leaders, metric) {
                     format!("; {others} too close to call")
                 } else {
                     format!("; too few runs to rule out {others}")
@@ -565,40 +506,9 @@ impl RankingMetric {
     }
 }
 
-/// Returns the node with the lowest `metric`, followed by the nodes that the runs do not tell
-/// apart from it. The result is empty if the lowest value is unknown, or if fewer than two nodes
-/// were measured.
-fn leaders<'a>(
-    nodes: &[&'a TestResults<'a>],
-    metric: RankingMetric,
-    source: LatencySource,
-) -> Vec<&'a TestResults<'a>> {
-    // Name no leader if some latency could not be measured, because that latency may be the lowest.
-    let mut runs = nodes.iter().flat_map(|node| reports(node));
-    if runs.any(|report| metric.value(report, source).is_err()) {
-        return Vec::new();
-    }
-
-    let mut measured: Vec<(f64, &TestResults)> = nodes
-        .iter()
-        .filter_map(|&node| Some((measure(node, metric, source)?.median, node)))
-        .collect();
-    measured.sort_by(|(a, _), (b, _)| a.total_cmp(b));
-
-    let [(_, best), _, ..] = measured[..] else {
-        return Vec::new();
-    };
-    let nodes = measured.into_iter().map(|(_, node)| node);
-    nodes
-        .filter(|node| !is_lower(best, node, metric, source))
-        .collect()
-}
-
 /// Returns `true` if all `nodes` have about the same figure for `metric`.
-fn are_close(nodes: &[&TestResults], metric: RankingMetric, source: LatencySource) -> bool {
-    let figures = nodes
-        .iter()
-        .filter_map(|node| Some(measure(node, metric, source)?.median));
+fn are_close(nodes: &[&Contender], metric: RankingMetric) -> bool {
+    let figures = nodes.iter().filter_map(|node| node.score(metric)).flatten();
     let range = figures.minmax().into_option();
     range.is_none_or(|(lowest, highest)| highest <= CLOSE_FACTOR * lowest)
 }
@@ -614,13 +524,13 @@ fn format_range(
 }
 
 /// Describes the share of the values of `nodes` that reached all nodes, as the predicate of a sentence.
-fn describe_reach(nodes: &[&TestResults]) -> String {
-    let shares: Option<Vec<f64>> = nodes.iter().map(|node| reached_all(node)).collect();
+fn describe_reach(nodes: &[&Contender]) -> String {
+    let shares: Option<Vec<f64>> = nodes.iter().map(|node| node.reached_all()).collect();
     let range = shares.and_then(|shares| shares.into_iter().minmax().into_option());
     let Some((lowest, highest)) = range else {
         let have_passed = nodes
             .iter()
-            .all(|node| ContenderOutcome::of(node) == ContenderOutcome::Passed);
+            .all(|node| node.outcome == ContenderOutcome::Passed);
         let outcome = if have_passed {
             "passed"
         } else {
@@ -631,7 +541,9 @@ fn describe_reach(nodes: &[&TestResults]) -> String {
 
     // Say "acknowledged value" if some values were not acknowledged. The share leaves out the
     // values that a node refused, or never received because of a fault.
-    let mut shares = nodes.iter().filter_map(|node| acknowledged(node));
+    let mut shares = nodes
+        .iter()
+        .filter_map(|node| node.sample.acknowledged.estimate());
     let value = if shares.any(|share| share < 1.0) {
         "acknowledged value"
     } else {

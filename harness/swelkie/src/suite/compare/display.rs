@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
-use swelkie_checkers::{AnomalyKind, ViolationKind};
-use swelkie_lab::experiment::html::tradeoff::{self, Contender, Tradeoff};
+use swelkie_checkers::{AnomalyKind, Metric, ViolationKind};
+use swelkie_lab::experiment::html::tradeoff::{self, Tradeoff};
 use swelkie_protocol::text::{counted, excerpt, grouped, list, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::page::{Badge, Fact, Page};
@@ -15,19 +15,17 @@ use swelkie_report::summary::{self, BAD, Overview, SummaryWriter, UNDECIDED, saf
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
+use super::choice::beats;
 use super::conclusion::Conclusion;
+use super::contender::{Contender, ContenderOutcome, Spread, reports};
 use super::latency::{LatencySource, MEDIAN};
-use super::limits::meets_limits;
 use super::table::Medium;
-use super::{
-    ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, left_topology, measure,
-    messages_per_value, reach_with_range, reached_all, reports,
-};
+use super::{Ranking, RankingMetric};
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
 use crate::suite::failures::write_skipped;
 use crate::suite::table::{describe_ignored, write_seeds, write_verdict};
-use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
+use crate::suite::{Counts, RunResult, group_anomalies, page};
 
 /// The length at which a name is truncated. It is long enough for the name of a strategy with its
 /// parameters.
@@ -40,16 +38,19 @@ const INCOMPLETE: &str = "Some runs are missing, so these results may change.";
 pub(super) const MAX_NAMED: usize = 2;
 
 impl RankingMetric {
-    pub(super) fn format(self, value: f64) -> String {
+    pub(super) fn format(self, value: Metric) -> String {
+        if let Metric::Range { range, .. } = value {
+            return range.format(|nanos| self.format(Metric::Duration(nanos)));
+        }
         let unit = if self.is_latency() { " ms" } else { "" };
-        format!("{}{unit}", three_digits(value))
+        format!("{}{unit}", three_digits(value.as_f64()))
     }
 }
 
 impl Ranking<'_> {
     /// Writes the conclusion, the table, a line for each contender that failed, and the warnings.
     pub fn write(&self, out: &mut SummaryWriter) {
-        if self.results.tests.is_empty() {
+        if self.contenders.is_empty() {
             write_verdict(out, &self.results);
             return;
         }
@@ -71,13 +72,13 @@ impl Ranking<'_> {
 
         out.blank_line();
         for node in self.guaranteed() {
-            let label = match ContenderOutcome::of(node) {
+            let label = match node.outcome {
                 ContenderOutcome::Failed => out.paint("FAILED", BAD),
                 ContenderOutcome::Unknown => out.paint("UNKNOWN", UNDECIDED),
                 _ => continue,
             };
             out.wrapped(&format!("{label}  {}", describe_failure(node)), 2);
-            for line in first_crash(node).unwrap_or_default().lines() {
+            for line in first_crash(node.runs).unwrap_or_default().lines() {
                 out.wrapped(&format!("  {}", safe(line)), 4);
             }
         }
@@ -107,7 +108,11 @@ impl Ranking<'_> {
         out.fact("conditions", &self.conditions());
         write_seeds(out, &self.results);
 
-        write_skipped(out, self.guaranteed());
+        let tests = self.results.tests.iter();
+        write_skipped(
+            out,
+            tests.filter(|results| self.is_guaranteed(results.test)),
+        );
         summary::warnings(out, &[self.saturated_samples(), self.warnings()].concat());
     }
 
@@ -115,13 +120,13 @@ impl Ranking<'_> {
     /// crashed, the ranking shows only the crash. Its warnings, which may guess at the cause,
     /// appear in the summary of the run instead.
     fn warnings(&self) -> Vec<String> {
-        named_warnings(&self.results.tests, |node| first_crash(node).is_some())
+        named_warnings(&self.results.tests, |node| first_crash(node.runs).is_some())
     }
 
     /// Returns the conclusion and the table for a job summary.
     #[must_use]
     pub fn overview(&self) -> Overview {
-        if self.results.tests.is_empty() {
+        if self.contenders.is_empty() {
             return Overview::default();
         }
 
@@ -159,14 +164,14 @@ impl Ranking<'_> {
             .extend(advice.map(|advice| format!("For more runs, {advice}.")));
 
         // `summarize` lists the contenders with a failed run, in the order of the ranking.
-        let nodes = self.results.tests.iter();
-        let nodes = nodes.filter(|node| node.first_failure().is_some());
+        let nodes = self.contenders.iter();
+        let nodes = nodes.filter(|node| node.runs.iter().any(RunResult::failed));
         let mut lossy = Vec::new();
         for (mut test, node) in std::mem::take(&mut summary.failed).into_iter().zip(nodes) {
-            if let Some(crash) = first_crash(node) {
+            if let Some(crash) = first_crash(node.runs) {
                 test.description += &format!(". {}", crash.split_whitespace().join(" "));
             }
-            if ContenderOutcome::of(node).is_comparable() {
+            if node.outcome.is_comparable() {
                 lossy.push(test);
             } else {
                 summary.failed.push(test);
@@ -186,7 +191,7 @@ impl Ranking<'_> {
     /// Returns the badge of the page, or `None` unless a contender failed or the results are
     /// incomplete. Lost values and missed limits do not count as failures here.
     fn badge(&self) -> Option<Badge> {
-        let mut outcomes = self.guaranteed().map(ContenderOutcome::of);
+        let mut outcomes = self.guaranteed().map(|node| node.outcome);
         if outcomes.any(|outcome| outcome == ContenderOutcome::Failed) {
             return Some(Badge::Failed);
         }
@@ -195,9 +200,7 @@ impl Ranking<'_> {
             self.results.exit_status,
             ExitStatus::Success | ExitStatus::Failure
         );
-        let is_comparable = self
-            .guaranteed()
-            .all(|node| ContenderOutcome::of(node).is_comparable());
+        let is_comparable = self.guaranteed().all(|node| node.outcome.is_comparable());
         (!(self.is_complete() && is_decided && is_comparable)).then_some(Badge::Incomplete)
     }
 
@@ -209,7 +212,8 @@ impl Ranking<'_> {
                 title: "Reliability against cost",
                 axes: [self.cost_unit(), "% of values that reached all nodes"].map(str::to_owned),
                 contenders: self.contenders(RankingMetric::Lost, |node| {
-                    Some(reach_with_range(node)?.map(|share| share * 100.0))
+                    let Spread { mean, min, max } = node.reach()?;
+                    Some([mean.as_f64(), min, max].map(|share| share * 100.0))
                 }),
             });
         }
@@ -224,7 +228,8 @@ impl Ranking<'_> {
                 format!("{} in ms", self.source.label(MEDIAN)),
             ],
             contenders: self.contenders(RankingMetric::MedianLatency, |node| {
-                measure(node, RankingMetric::MedianLatency, self.source).map(Spread::to_array)
+                let spread = node.measure(RankingMetric::MedianLatency)?;
+                Some([spread.exact()?, spread.min, spread.max])
             }),
         });
         tradeoffs
@@ -232,8 +237,8 @@ impl Ranking<'_> {
 
     /// Returns `true` if the workload spreads values, so that a cost is given per value.
     pub(super) fn spreads_values(&self) -> bool {
-        let mut nodes = self.results.tests.iter();
-        nodes.any(|node| messages_per_value(node).is_some())
+        let mut nodes = self.contenders.iter();
+        nodes.any(|node| node.messages_per_value.is_some())
     }
 
     fn cost_unit(&self) -> &'static str {
@@ -251,13 +256,13 @@ impl Ranking<'_> {
     }
 
     pub(super) fn has_losses(&self) -> bool {
-        let mut shares = self.results.tests.iter().filter_map(reached_all);
+        let mut shares = self.contenders.iter().filter_map(Contender::reached_all);
         shares.any(|share| share < 1.0)
     }
 
     /// Returns a line such as `5 nodes, 100ms latency, 3 runs per contender (59 values in total)`.
     fn conditions(&self) -> String {
-        let nodes = &self.results.tests;
+        let nodes = &self.contenders;
         let Some(spec) = nodes.first().map(|node| &node.test.spec) else {
             return String::new();
         };
@@ -265,14 +270,14 @@ impl Ranking<'_> {
         let mut parts = vec![counted(spec.nodes().len() as u64, "node", "nodes")];
         if let Some(topology) = spec.topology() {
             let mut part = format!("{} topology", safe(&topology.to_string()));
-            let ignoring = nodes.iter().filter(|node| left_topology(node)).count();
-            if !self.marks_topology() && ignoring > 0 {
+            let ignoring = nodes.iter().filter(|node| node.left_topology).count();
+            if !self.marks_topology && ignoring > 0 {
                 part += &format!(" (ignored by {ignoring} of the contenders)");
             }
             parts.push(part);
         }
         // Take the network from a run, because a schedule can override the options.
-        if let Some(report) = nodes.iter().flat_map(reports).next() {
+        if let Some(report) = nodes.iter().flat_map(|node| reports(node.runs)).next() {
             parts.push(format!("{} latency", report.spec.latency()));
             parts.extend(report.run.link_conditions.iter().map(|text| safe(text)));
         }
@@ -281,16 +286,12 @@ impl Ranking<'_> {
             parts.push("scheduled faults".to_owned());
         }
 
-        let acknowledged = format!("{}.acknowledged-count", spec.workload());
-        let values: Vec<u64> = nodes
+        let values = nodes.iter().map(|node| node.sample.acknowledged.successes);
+        let values: Vec<u64> = values.collect();
+        let runs: Vec<u64> = nodes
             .iter()
-            .map(|node| {
-                reports(node)
-                    .map(|report| report.metrics.count_of(&acknowledged))
-                    .sum()
-            })
+            .map(|node| Counts::from_runs(node.runs).completed())
             .collect();
-        let runs: Vec<u64> = nodes.iter().map(|node| node.counts().completed()).collect();
         let mut amount = format!("{} per contender", format_counts(&runs, "run", "runs"));
         if values.iter().any(|&count| count > 0) {
             let total = format_counts(&values, "value", "values");
@@ -304,9 +305,9 @@ impl Ranking<'_> {
     /// that it picked all of them.
     fn saturated_samples(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for node in &self.results.tests {
+        for node in &self.contenders {
             // Check every run, because a random topology differs between runs.
-            let texts: Option<Vec<String>> = reports(node)
+            let texts: Option<Vec<String>> = reports(node.runs)
                 .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
                 .collect();
             if let Some(text) = texts.unwrap_or_default().first() {
@@ -316,24 +317,15 @@ impl Ranking<'_> {
         lines
     }
 
-    /// Returns `true` if each contender that ignores the topology is marked. Otherwise, the
-    /// conditions say how many do. The rows of a survey have no room for the mark, and it would
-    /// tell no two settings apart if all had it.
-    pub(super) fn marks_topology(&self) -> bool {
-        let is_uniform = self.is_varied() && self.results.tests.iter().all(left_topology);
-        self.kind == RankingKind::Comparison && !is_uniform
-    }
-
     /// Returns the name of `node`, followed by the ways in which its conditions differ from those
     /// that the user named for all nodes.
-    pub(super) fn label(&self, node: &TestResults) -> String {
-        let is_marked = left_topology(node) && self.marks_topology();
+    pub(super) fn label(&self, node: &Contender) -> String {
+        let is_marked = node.left_topology && self.marks_topology;
         let mut ignored = Vec::from_iter(is_marked.then_some(Key::Topology));
 
         let test = node.test;
         let mut remarks = Vec::new();
-        let has_simulations = self.results.tests.iter().any(|node| node.test.spec.sim());
-        if has_simulations && !test.spec.sim() {
+        if self.has_simulations && !test.spec.sim() {
             remarks.push("live".to_owned());
         }
         // Add the options that the node declares as ignored, except for the topology. Whether it
@@ -357,34 +349,31 @@ impl Ranking<'_> {
     fn contenders(
         &self,
         metric: RankingMetric,
-        benefit: impl Fn(&TestResults) -> Option<[f64; 3]>,
-    ) -> Vec<Contender> {
+        benefit: impl Fn(&Contender) -> Option<[f64; 3]>,
+    ) -> Vec<tradeoff::Contender> {
         // Leave out the contenders that failed or have no verdict. One that crashed early would
         // look cheap.
-        let nodes = self.results.tests.iter();
-        let measured = nodes.filter(|node| ContenderOutcome::of(node).is_comparable());
+        let nodes = self.contenders.iter();
+        let measured = nodes.filter(|node| node.outcome.is_comparable());
+        let rivals = measured.clone().filter(|node| node.meets_limits);
 
-        let point = |node: &TestResults| {
+        let point = |node: &Contender| {
             let [value, low, high] = benefit(node)?;
-            let cost = if self.spreads_values() {
-                messages_per_value(node)
-            } else {
-                measure(node, RankingMetric::Messages, self.source)
-            };
             // In a chart of latency, also show how many values arrived. A contender that loses
             // values would otherwise just look cheap and fast.
-            let suffix = match reached_all(node) {
-                _ if !meets_limits(node) => " (missed a limit)".to_owned(),
+            let suffix = match node.reached_all() {
+                _ if !node.meets_limits => " (missed a limit)".to_owned(),
                 Some(share) if share < 1.0 && metric.is_latency() => {
                     format!(" ({} arrived)", percent(share))
                 }
                 _ => String::new(),
             };
-            Some(Contender {
+            Some(tradeoff::Contender {
                 name: self.label(node),
                 suffix,
-                is_beaten: self.is_beaten(node, metric),
-                cost: cost?.median,
+                is_beaten: !node.meets_limits
+                    || rivals.clone().any(|rival| beats(rival, node, metric)),
+                cost: node.cost()?.mean.as_f64(),
                 value,
                 low,
                 high,
@@ -394,7 +383,7 @@ impl Ranking<'_> {
     }
 }
 
-fn full_name(node: &TestResults) -> String {
+fn full_name(node: &Contender) -> String {
     excerpt(&node.test.name, MAX_NAME_LENGTH)
 }
 
@@ -409,8 +398,8 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
 }
 
 /// Returns a text such as `mine in 3 of 5 runs: crash`, about the runs that decide the outcome of `node`.
-fn describe_failure(node: &TestResults) -> String {
-    let outcome = ContenderOutcome::of(node);
+fn describe_failure(node: &Contender) -> String {
+    let outcome = node.outcome;
     let runs = node.runs.iter();
     let worst = runs.filter(|run| ContenderOutcome::of_run(run) == outcome);
     let groups = group_anomalies(worst.clone());
@@ -419,15 +408,15 @@ fn describe_failure(node: &TestResults) -> String {
         "{} in {} of {}: {}",
         full_name(node),
         grouped(worst.count() as u64),
-        counted(node.counts().completed(), "run", "runs"),
+        counted(Counts::from_runs(node.runs).completed(), "run", "runs"),
         safe(&list(&kinds, MAX_NAMED))
     )
 }
 
-/// Returns the description of the first crash of `node`, which has its signal or exit status. The
+/// Returns the description of the first crash in `runs`, which has its signal or exit status. The
 /// text is not escaped.
-fn first_crash<'a>(node: &'a TestResults) -> Option<&'a str> {
-    let mut anomalies = reports(node).flat_map(|report| &report.anomalies);
+fn first_crash(runs: &[RunResult]) -> Option<&str> {
+    let mut anomalies = reports(runs).flat_map(|report| &report.anomalies);
     let crashed = AnomalyKind::Violation(ViolationKind::Crashed);
     Some(&anomalies.find(|anomaly| anomaly.kind == crashed)?.text)
 }

@@ -15,8 +15,8 @@ use swelkie_protocol::Priority;
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
 
-use super::reports;
-use crate::suite::TestResults;
+use super::contender::{Spread, reports};
+use crate::suite::{RunResult, TestResults};
 
 pub(super) const MEDIAN: &str = "p50";
 pub(super) const MAX: &str = "max";
@@ -60,14 +60,14 @@ impl LatencySource {
         }
 
         let (traced, untraced): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| {
-            let mut obstacles = LatencySource::Messages.obstacles(node);
+            let mut obstacles = LatencySource::Messages.obstacles(node.runs);
             obstacles.all(|obstacle| obstacle == Obstacle::RareReads)
         });
 
         // Fall back on reads only if no other contender loses a figure that way.
         let mut losses = traced
             .into_iter()
-            .flat_map(|node| LatencySource::Reads.obstacles(node));
+            .flat_map(|node| LatencySource::Reads.obstacles(node.runs));
         if !untraced.is_empty() && losses.next().is_none() {
             LatencySource::Reads
         } else {
@@ -85,8 +85,17 @@ impl LatencySource {
         metric.label_of(quantile).unwrap_or_default()
     }
 
-    /// Returns the reason for each latency of `node` that this source did not measure.
-    pub(super) fn obstacles(self, node: &TestResults) -> impl Iterator<Item = Obstacle> {
+    /// Returns the name of the metric that this source measures for a `quantile` in `workload`.
+    pub(super) fn metric_name(self, workload: &str, quantile: &str) -> String {
+        match self {
+            LatencySource::Reads => format!("{workload}.stable-latency.{quantile}"),
+            LatencySource::Messages => format!("{workload}.propagation.time-to-all.{quantile}"),
+            LatencySource::Operations => format!("ops.latency.{quantile}"),
+        }
+    }
+
+    /// Returns the reason for each latency of `runs` that this source did not measure exactly.
+    pub(super) fn obstacles(self, runs: &[RunResult]) -> impl Iterator<Item = Obstacle> {
         const FIGURES: [(Option<Priority>, &str); 5] = [
             (None, MEDIAN),
             (None, MAX),
@@ -95,28 +104,47 @@ impl LatencySource {
             (Some(Priority::Bulk), MEDIAN),
         ];
 
-        reports(node)
+        reports(runs)
             .flat_map(move |report| {
-                FIGURES.map(|(priority, quantile)| self.latency(report, priority, quantile))
+                FIGURES.map(
+                    |(priority, quantile)| match self.range(report, priority, quantile) {
+                        Ok(Some(range)) if range.at_least < range.upper() => {
+                            Some(self.explain_range(report, range))
+                        }
+                        Ok(_) => None,
+                        Err(obstacle) => Some(obstacle),
+                    },
+                )
             })
-            .filter_map(Result::err)
+            .flatten()
     }
 
-    /// Returns a `quantile` of the latency in milliseconds, of the values with `priority` or of all.
-    /// Returns `Ok(None)` if no such value reached all nodes, and an error unless it is exact.
-    pub(super) fn latency(
+    /// Returns the spread of a [figure](LatencySource::figure) over `runs`.
+    pub(super) fn spread(
+        self,
+        runs: &[RunResult],
+        priority: Option<Priority>,
+        quantile: &str,
+    ) -> Option<Spread> {
+        Spread::of(reports(runs).filter_map(|report| self.figure(report, priority, quantile)))
+    }
+
+    /// Returns a `quantile` of the latency of the values with `priority`, or of all.
+    pub(super) fn figure(
         self,
         report: &Report,
         priority: Option<Priority>,
         quantile: &str,
-    ) -> Result<Option<f64>, Obstacle> {
-        let Some(range) = self.range(report, priority, quantile)? else {
-            return Ok(None);
+    ) -> Option<Metric> {
+        let range = match self.range(report, priority, quantile) {
+            Ok(range) => range?,
+            // A value had not reached all nodes for as long as some read still lacked it.
+            Err(Obstacle::NoRoutes) => {
+                TimeRange::new(stable(report, priority, quantile)?.at_least, Nanos::MAX)
+            }
+            Err(_) => return None,
         };
-        match Metric::within(range) {
-            Metric::Range { .. } => Err(self.explain_range(report, range)),
-            exact => Ok(Some(exact.as_f64())),
-        }
+        Some(Metric::within(range))
     }
 
     /// Returns the reason why a latency of `report` is known only as this `range`.
@@ -135,8 +163,8 @@ impl LatencySource {
         }
     }
 
-    /// Like [`LatencySource::latency`], but returns the bounds on a latency that is not exact.
-    pub(super) fn range(
+    /// Returns the bounds on a latency, or `Ok(None)` if no such value reached all nodes.
+    fn range(
         self,
         report: &Report,
         priority: Option<Priority>,
@@ -144,10 +172,11 @@ impl LatencySource {
     ) -> Result<Option<TimeRange>, Obstacle> {
         if self == LatencySource::Operations {
             // Only values have priorities.
+            if priority.is_some() {
+                return Ok(None);
+            }
             let latency = report.metrics.get(&format!("ops.latency.{quantile}"));
-            return Ok(latency
-                .and_then(Metric::range)
-                .filter(|_| priority.is_none()));
+            return Ok(latency.and_then(Metric::range));
         }
 
         // Do not fall back on the reads, or --no-messages would change the figures.
@@ -160,8 +189,11 @@ impl LatencySource {
             if !report.has_followed_values() && stable(report, priority, MEDIAN).is_some() {
                 return Err(Obstacle::NoRoutes);
             }
-            let time = report.time_to_all(priority, quantile);
-            return Ok(time.filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some()));
+            // A run that ended early has no such metric, and has measured only some latencies.
+            if report.metrics.get(MESSAGES_PER_OPERATION).is_none() {
+                return Ok(None);
+            }
+            return Ok(report.time_to_all(priority, quantile));
         }
 
         let (Some(mut time), Some(median)) = (

@@ -2,21 +2,18 @@
 //! a built-in node, and the code calls it `node`.
 
 use itertools::Itertools as _;
-use swelkie_checkers::{Metric, Nanos, TimeRange};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::summary::safe;
 
+use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
 use super::latency::{LatencySource, MAX, MEDIAN, Obstacle};
-use super::limits::{format_worst, limited_metrics, meets_limits};
-use super::{
-    ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
-    measure, messages_per_value, reach_with_range, registry_entry, spread, successful_operations,
-};
-use crate::suite::TestResults;
+use super::{Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
 use crate::suite::table::Table;
+use crate::suite::worst::{TrackedMetric, tracked_metrics};
+use crate::suite::{Counts, TestCase};
 
 /// The width into which the table for the terminal is fitted.
 const MAX_WIDTH: usize = 100;
@@ -28,7 +25,7 @@ const MIN_NAME_WIDTH: usize = 20;
 /// The place where a table is shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Medium {
-    /// Shows only the median of the runs.
+    /// Shows only the mean of the runs.
     Terminal,
     /// Also shows the range of the runs, in a second line of the cell.
     Page,
@@ -98,41 +95,43 @@ impl Figure {
     }
 
     /// Returns the cell of `node`, or `None` if nothing was measured.
-    fn cell(self, node: &TestResults, medium: Medium, source: LatencySource) -> Option<String> {
-        let (metric, Spread { median, min, max }) = match self {
-            Figure::Metric(RankingMetric::MedianLatency) => {
-                return format_latency(node, source, None, MEDIAN, medium);
-            }
-            Figure::Metric(RankingMetric::MaxLatency) => {
-                return format_latency(node, source, None, MAX, medium);
-            }
+    fn cell(self, node: &Contender, medium: Medium, source: LatencySource) -> Option<String> {
+        let (metric, spread) = match self {
+            Figure::Metric(metric) => (metric, node.measure(metric)?),
             Figure::Priority(priority) => {
-                return format_latency(node, source, Some(priority), MEDIAN, medium);
+                let spread = source.spread(node.runs, Some(priority), MEDIAN)?;
+                (RankingMetric::MedianLatency, spread)
             }
-            Figure::Metric(metric) => (metric, measure(node, metric, source)?),
-            Figure::MessagesPerValue => (RankingMetric::Messages, messages_per_value(node)?),
+            Figure::MessagesPerValue => (RankingMetric::Messages, node.messages_per_value?),
             Figure::Reach => return format_reach(node, medium),
             Figure::Limit(index) => return format_worst(node, index),
             Figure::Successes => {
-                let Spread { median, min, max } = successful_operations(node)?;
+                let Spread { mean, min, max } = node.successful_operations()?;
                 let range = [min, max].map(format_operations);
-                return Some(with_range(format_operations(median), range, medium));
+                return Some(with_range(format_operations(mean.as_f64()), range, medium));
             }
             // The column of the median latency already shows this figure.
             Figure::OperationLatency if source == LatencySource::Operations => return None,
             Figure::OperationLatency => {
-                return format_latency(node, LatencySource::Operations, None, MEDIAN, medium);
+                let spread = LatencySource::Operations.spread(node.runs, None, MEDIAN)?;
+                (RankingMetric::MedianLatency, spread)
             }
         };
-        let range = [min, max].map(three_digits);
-        Some(with_range(metric.format(median), range, medium))
+
+        let mean = metric.format(spread.mean);
+        if spread.exact().is_some() {
+            let range = [spread.min, spread.max].map(three_digits);
+            Some(with_range(mean, range, medium))
+        } else {
+            spread.is_known().then_some(mean)
+        }
     }
 }
 
 impl Ranking<'_> {
     /// Returns all columns of numbers, in their order.
     pub(super) fn figures(&self) -> Vec<Figure> {
-        let limits = self.results.tests.first().map(limited_metrics);
+        let limits = self.results.suite.first().map(limited_metrics);
         let limits = (0..limits.unwrap_or_default().len()).map(Figure::Limit);
         Figure::ALL.into_iter().chain(limits).collect()
     }
@@ -145,7 +144,7 @@ impl Ranking<'_> {
         let operations = [Figure::OperationLatency, Figure::Successes];
         let (mut expendable, telling): (Vec<Figure>, Vec<Figure>) =
             operations.into_iter().partition(|figure| {
-                let nodes = self.results.tests.iter();
+                let nodes = self.contenders.iter();
                 nodes
                     .map(|node| figure.cell(node, Medium::Terminal, self.source))
                     .all_equal()
@@ -181,7 +180,7 @@ impl Ranking<'_> {
 
         let mut shared = Vec::new();
         for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
-            let cell = figure.cell(&self.results.tests[0], Medium::Terminal, self.source);
+            let cell = figure.cell(&self.contenders[0], Medium::Terminal, self.source);
             let title = figure.title(self.source).replace('\n', " ");
             shared.extend(cell.map(|cell| format!("{title} {cell}")));
         }
@@ -202,7 +201,7 @@ impl Ranking<'_> {
     }
 
     pub(super) fn table(&self, figures: &[Figure], medium: Medium) -> Table {
-        let nodes = &self.results.tests;
+        let nodes = &self.contenders;
         // Leave out the columns that no contender has a figure for. Some figures exist only for
         // workloads that spread values, such as broadcast.
         let figures: Vec<Figure> = figures
@@ -215,16 +214,13 @@ impl Ranking<'_> {
             })
             .collect();
 
-        let unbeaten = self.unbeaten();
+        let unbeaten = self.choice().unbeaten;
         let mut rows = Vec::new();
         for node in nodes {
-            let is_unbeaten = unbeaten
-                .iter()
-                .any(|other| other.test.name == node.test.name);
             let mut row = vec![self.label(node)];
             match self.kind {
                 // A single unbeaten contender is already plain from the conclusion.
-                RankingKind::Comparison if is_unbeaten && unbeaten.len() > 1 => {
+                RankingKind::Comparison if node.is_among(&unbeaten) && unbeaten.len() > 1 => {
                     row.push("unbeaten".to_owned());
                 }
                 RankingKind::Comparison => row.push(result(node).to_owned()),
@@ -255,7 +251,7 @@ impl Ranking<'_> {
         // Add 1 to each index, because the table has the titles in its first row.
         let failed = nodes
             .iter()
-            .positions(|node| ContenderOutcome::of(node) == ContenderOutcome::Failed);
+            .positions(|node| node.outcome == ContenderOutcome::Failed);
         table.failed_rows = failed.map(|index| index + 1).collect();
         self.explain_figures(&mut table, &figures, medium);
         table
@@ -263,8 +259,13 @@ impl Ranking<'_> {
 
     /// Adds the notes that explain the columns with these `figures` to `table`.
     fn explain_figures(&self, table: &mut Table, figures: &[Figure], medium: Medium) {
-        let nodes = &self.results.tests;
-        let limits = nodes.first().map(limited_metrics).unwrap_or_default();
+        let nodes = &self.contenders;
+        let limits = self
+            .results
+            .suite
+            .first()
+            .map(limited_metrics)
+            .unwrap_or_default();
         for (index, metric) in limits.iter().enumerate() {
             if figures.contains(&Figure::Limit(index)) {
                 let name = safe(&metric.name);
@@ -282,13 +283,16 @@ impl Ranking<'_> {
                 "values that reached all: counted over all runs; other runs may lose more or fewer",
             );
         }
-        if nodes.iter().any(|node| node.counts().completed() > 1) {
+        if nodes
+            .iter()
+            .any(|node| Counts::from_runs(node.runs).completed() > 1)
+        {
             table.note(match medium {
                 Medium::Terminal => {
-                    "operations, messages, bytes and latencies are the median of the runs"
+                    "operations, messages, bytes and latencies are the mean of the runs"
                 }
                 Medium::Page => {
-                    "operations, messages, bytes and latencies are the median of the runs; below a figure is its range"
+                    "operations, messages, bytes and latencies are the mean of the runs; below a figure is its range"
                 }
             });
         }
@@ -311,7 +315,7 @@ impl Ranking<'_> {
             });
         }
         self.note_missing_latencies(table);
-        if self.marks_topology() && nodes.iter().any(left_topology) {
+        if self.marks_topology && nodes.iter().any(|node| node.left_topology) {
             table.note(
                 "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
             );
@@ -319,7 +323,7 @@ impl Ranking<'_> {
     }
 
     fn note_missing_latencies(&self, table: &mut Table) {
-        let nodes = &self.results.tests;
+        let nodes = &self.contenders;
         for (obstacle, reason) in [
             (Obstacle::NoMessages, "--no-messages is set"),
             (
@@ -340,9 +344,11 @@ impl Ranking<'_> {
                 "requests timed out; raise --rpc-timeout",
             ),
         ] {
-            let affected = nodes
-                .iter()
-                .filter(|node| self.source.obstacles(node).any(|other| other == obstacle));
+            let affected = nodes.iter().filter(|node| {
+                self.source
+                    .obstacles(node.runs)
+                    .any(|other| other == obstacle)
+            });
             let names: Vec<String> = affected.map(|node| self.label(node)).collect();
             if !names.is_empty() {
                 let names = list(&names, MAX_NAMED);
@@ -354,7 +360,7 @@ impl Ranking<'_> {
         let has_obstacle = |source: LatencySource, obstacle| {
             nodes
                 .iter()
-                .any(|node| source.obstacles(node).any(|other| other == obstacle))
+                .any(|node| source.obstacles(node.runs).any(|other| other == obstacle))
         };
         if has_obstacle(self.source, Obstacle::NoRoutes) {
             let flag = if has_obstacle(LatencySource::Reads, Obstacle::RareReads) {
@@ -401,51 +407,38 @@ fn wrap_name(name: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Formats a `quantile` of the latency of the values with `priority`, or of all. If some run could
-/// only bound it, the result is the range between the medians of the lower and of the upper ends.
-fn format_latency(
-    node: &TestResults,
-    source: LatencySource,
-    priority: Option<Priority>,
-    quantile: &str,
-    medium: Medium,
-) -> Option<String> {
-    let format = |millis| RankingMetric::MedianLatency.format(millis);
-    let exact = spread(node, |report| source.latency(report, priority, quantile));
-    if let Some(Spread { median, min, max }) = exact {
-        return Some(with_range(
-            format(median),
-            [min, max].map(three_digits),
-            medium,
-        ));
-    }
-
-    let [lower, upper] = [0, 1].map(|end| {
-        let ends = spread(node, |report| {
-            let range = source.range(report, priority, quantile)?;
-            Ok(range.map(|range| Metric::within(range).ends()[end]))
-        });
-        // The cast turns infinity into `Nanos::MAX`, which stands for no upper end.
-        Some((ends?.median * 1e6) as Nanos)
-    });
-    let range = TimeRange::new(lower?, upper?);
-    Some(range.format(|nanos| format(Metric::Duration(nanos).as_f64())))
+/// Returns the metric of each limit of `test`. All contenders have the same limits.
+pub(super) fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
+    let mut metrics = tracked_metrics(&test.spec);
+    metrics.retain(|metric| metric.limit.is_some());
+    metrics
 }
 
-/// Formats a number of operations. The median of an even number of runs need not be whole.
+/// Formats the worst value that `node` had for the limit at `index`, if any run measured it.
+fn format_worst(node: &Contender, index: usize) -> Option<String> {
+    let metric = limited_metrics(node.test).into_iter().nth(index)?;
+    let worst = metric.worst(node.runs)?;
+    Some(metric.limit?.format_measured(worst.value))
+}
+
+/// Formats a number of operations. The mean of several runs need not be whole.
 pub(super) fn format_operations(count: f64) -> String {
     grouped(count.round() as u64)
 }
 
 /// Formats the share of the values that reached all nodes. A page also has its range over the runs.
-fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
+fn format_reach(node: &Contender, medium: Medium) -> Option<String> {
     // Show no share for a contender that failed. The share leaves out crashed nodes, so it would
     // look too good.
-    if ContenderOutcome::of(node) == ContenderOutcome::Failed {
+    if node.outcome == ContenderOutcome::Failed {
         return None;
     }
-    let [share, min, max] = reach_with_range(node)?;
-    Some(with_range(percent(share), [min, max].map(percent), medium))
+    let Spread { mean, min, max } = node.reach()?;
+    Some(with_range(
+        percent(mean.as_f64()),
+        [min, max].map(percent),
+        medium,
+    ))
 }
 
 /// On a page, adds a second line to `figure` with its range over the runs. Adds nothing if `min`
@@ -459,9 +452,9 @@ fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String
 }
 
 /// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
-fn result(node: &TestResults) -> &'static str {
-    match ContenderOutcome::of(node) {
-        ContenderOutcome::Passed | ContenderOutcome::LostValues if meets_limits(node) => "",
+fn result(node: &Contender) -> &'static str {
+    match node.outcome {
+        ContenderOutcome::Passed | ContenderOutcome::LostValues if node.meets_limits => "",
         ContenderOutcome::Passed | ContenderOutcome::LostValues => "missed limit",
         ContenderOutcome::Unknown => "UNKNOWN",
         ContenderOutcome::Failed => "FAILED",
@@ -469,17 +462,17 @@ fn result(node: &TestResults) -> &'static str {
     }
 }
 
-fn use_case(node: &TestResults) -> &'static str {
+fn use_case(node: &Contender) -> &'static str {
     let use_case = registry_entry(node.test).and_then(|entry| entry.use_case);
     use_case.unwrap_or_default()
 }
 
-fn tolerance(node: &TestResults) -> &'static str {
+fn tolerance(node: &Contender) -> &'static str {
     match Tolerance::from_test(node.test) {
-        _ if ContenderOutcome::of(node) == ContenderOutcome::Failed => "FAILED",
-        _ if !meets_limits(node) => "missed limit",
+        _ if node.outcome == ContenderOutcome::Failed => "FAILED",
+        _ if !node.meets_limits => "missed limit",
         Tolerance::Probabilistic => "may miss nodes",
-        _ if ContenderOutcome::of(node) == ContenderOutcome::LostValues => "lost values",
+        _ if node.outcome == ContenderOutcome::LostValues => "lost values",
         Tolerance::Unknown => "?",
         Tolerance::LossAndKills => "loss and kills",
         Tolerance::Kills => "kills",

@@ -1,22 +1,40 @@
-//! The figures that a baseline records for each run.
+//! The figures of a run that a baseline records, and by which two sets of runs are compared.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::catalog::{Source, describe};
-use swelkie_checkers::{AnomalyKind, Metrics, Validity};
+use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_checkers::{AnomalyKind, Metric, Metrics, Validity};
+use swelkie_lab::interval::Proportion;
 use swelkie_spec::RunSpec;
+use swelkie_store::migration::add_stable_ranges;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
-use super::relative_limits;
-use crate::suite::RunResult;
-use crate::suite::worst::tracked_metrics;
+use super::baseline::relative_limits;
+use super::run_result::count_anomalies;
+use super::worst::tracked_metrics;
+use super::{FaultActivity, RunResult, RunSummary};
 
 /// The name of the metric for the share of operations that succeeded.
 const AVAILABILITY: &str = "availability";
 
-/// What a baseline knows about one run. The fields are named as in the JSON of a suite.
+/// The names of the metrics for the total traffic between nodes.
+pub(super) const MESSAGES: &str = "net.servers.msgs";
+pub(super) const BYTES: &str = "net.servers.bytes";
+
+/// The names of the metrics that count the operations, by their outcome.
+const OPERATIONS: [&str; 3] = ["ops.ok", "ops.fail", "ops.info"];
+
+/// The last parts of the names of the metrics that count a workload's values.
+const ATTEMPTED: &str = "attempt-count";
+const ACKNOWLEDGED: &str = "acknowledged-count";
+
+/// The number of operations below which the figures of a run vary a lot.
+const FEW_OPERATIONS: u64 = 100;
+
+/// What a comparison knows about one run. The fields are named as in the JSON of a suite.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RunFigures {
     pub(super) seed: u64,
@@ -24,7 +42,7 @@ pub struct RunFigures {
     /// The verdict, or `None` if the run did not complete.
     pub(super) validity: Option<Validity>,
     #[serde(default)]
-    anomalies: BTreeMap<String, u64>,
+    pub(super) anomalies: BTreeMap<String, u64>,
     /// The measured values.
     #[serde(default)]
     pub(super) figures: Metrics,
@@ -34,21 +52,31 @@ pub struct RunFigures {
     /// See [`Report::still_sending`].
     #[serde(default)]
     pub(super) still_sending: bool,
+    /// `true` if the run had faults or few operations. A baseline's run had the same conditions as
+    /// the run that it is compared with, so this is not recorded.
+    #[serde(skip)]
+    pub(super) is_noisy: bool,
 }
 
 impl RunFigures {
     /// Returns the figures of `run`, if it completed.
     pub(super) fn of_run(run: &RunResult) -> Option<RunFigures> {
         let summary = run.summary()?;
-        Some(RunFigures {
-            seed: run.seed,
-            repetition: run.repetition,
+        Some(RunFigures::of_summary(run.seed, run.repetition, summary))
+    }
+
+    pub(super) fn of_summary(seed: u64, repetition: u32, summary: &RunSummary) -> RunFigures {
+        RunFigures {
+            seed,
+            repetition,
             validity: Some(summary.validity),
             anomalies: summary.anomalies.clone(),
             figures: summary.figures.clone(),
             metrics_version: summary.metrics_version,
             still_sending: summary.still_sending,
-        })
+            is_noisy: summary.faults == FaultActivity::Fired
+                || summary.operations.total < FEW_OPERATIONS,
+        }
     }
 
     /// Returns all figures of a single run.
@@ -57,17 +85,22 @@ impl RunFigures {
             seed: report.spec.seed().0,
             repetition: 1,
             validity: Some(report.validity),
-            anomalies: crate::suite::run_result::count_anomalies(report),
+            anomalies: count_anomalies(report),
             figures: full_length_metrics(report).cloned().unwrap_or_default(),
             metrics_version: report.metrics_version,
             still_sending: report.still_sending,
+            is_noisy: false,
         }
     }
 
-    /// Removes the figures whose meaning has changed since the run was measured.
-    pub(super) fn remove_outdated(&mut self) {
+    /// Brings the figures of a stored run of `workload` into today's form, and removes those whose
+    /// meaning has changed since the run was measured.
+    pub(super) fn migrate(&mut self, workload: &str) {
         let figures = &mut self.figures.0;
         figures.retain(|name, _| describe(name).since <= self.metrics_version);
+        if self.metrics_version == 0 {
+            add_stable_ranges(workload, &mut self.figures);
+        }
     }
 
     /// Looks up a run among `runs`, which must be sorted by seed and repetition.
@@ -77,9 +110,40 @@ impl RunFigures {
         Some(&runs[index.ok()?])
     }
 
-    /// Returns the value of a metric. A duration is in milliseconds.
-    pub(super) fn get(&self, name: &str) -> Option<f64> {
-        Some(self.figures.get(name)?.as_f64())
+    /// Returns the share of the operations that succeeded, including those whose correct answer is
+    /// an error, such as a `cas` that finds another value.
+    pub(super) fn served(&self) -> Proportion {
+        let [ok, failed, unknown] = OPERATIONS.map(|name| self.figures.count_of(name));
+        let trials = ok + failed + unknown;
+
+        // `ops.ok` leaves out such errors, and `availability` leaves out the final reads.
+        let share = self.figures.get(AVAILABILITY).map_or(0.0, Metric::as_f64);
+        let available = (share * trials as f64).round() as u64;
+        Proportion {
+            successes: available.clamp(ok, trials),
+            trials,
+        }
+    }
+
+    /// Returns the share of the values of `workload` that the nodes acknowledged.
+    pub(super) fn acknowledged(&self, workload: &str) -> Proportion {
+        Proportion {
+            successes: self.figures.count_of(&format!("{workload}.{ACKNOWLEDGED}")),
+            trials: self.figures.count_of(&format!("{workload}.{ATTEMPTED}")),
+        }
+    }
+
+    /// Returns the share of the acknowledged values that are in the final reads of all nodes, or
+    /// `None` if the run lacks the final read of a node.
+    pub(super) fn reach(&self, workload: &str) -> Option<Proportion> {
+        let lost = self
+            .figures
+            .get(&format!("{workload}.{ACKNOWLEDGED_LOST}"))?;
+        let trials = self.acknowledged(workload).successes;
+        Some(Proportion {
+            successes: trials.saturating_sub(lost.as_f64() as u64),
+            trials,
+        })
     }
 
     /// Returns `true` if another kind of recovery would change the metric `name` of this run.
@@ -113,7 +177,7 @@ fn latency(spec: &RunSpec) -> String {
 }
 
 /// Returns the name of the metric that gives the precision of a stable latency.
-pub(super) fn read_gap(spec: &RunSpec) -> String {
+fn read_gap(spec: &RunSpec) -> String {
     format!("{}.read-gap", spec.workload())
 }
 
@@ -135,7 +199,7 @@ pub(super) fn shown_metrics(spec: &RunSpec) -> Vec<String> {
 /// Returns the metrics of `report` that a suite records for a test of `spec`: those that a
 /// comparison shows, and a few on which users are likely to set a limit later. All hundred metrics
 /// of every run would make a baseline too large to commit.
-pub(in crate::suite) fn select_figures(report: &Report, spec: &RunSpec) -> Metrics {
+pub(super) fn select_figures(report: &Report, spec: &RunSpec) -> Metrics {
     let Some(metrics) = full_length_metrics(report) else {
         return Metrics::default();
     };
@@ -147,14 +211,15 @@ pub(in crate::suite) fn select_figures(report: &Report, spec: &RunSpec) -> Metri
         format!("{latency}.p99"),
         read_gap(spec),
     ]);
-    let totals = [
-        "net.servers.msgs",
-        "net.servers.bytes",
-        "ops.ok",
-        "ops.fail",
-        "ops.info",
-    ];
-    names.extend(totals.map(String::from));
+    names.extend(
+        [MESSAGES, BYTES]
+            .into_iter()
+            .chain(OPERATIONS)
+            .map(String::from),
+    );
+    for count in [ATTEMPTED, ACKNOWLEDGED, ACKNOWLEDGED_LOST] {
+        names.push(format!("{}.{count}", spec.workload()));
+    }
 
     let measured = names.into_iter().filter_map(|name| {
         let value = metrics.get(&name)?;

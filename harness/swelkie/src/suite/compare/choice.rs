@@ -1,0 +1,178 @@
+//! Chooses among the contenders of `swelkie compare`. The [judge](crate::suite::judge) decides each
+//! comparison of two.
+
+use std::cmp::Ordering;
+
+use super::contender::{Contender, ContenderOutcome};
+use super::{Ranking, RankingMetric};
+use crate::suite::judge::{MIN_CHANGE, Sample};
+
+/// The factor by which a contender may be worse by one metric, if chance explains that, and still
+/// beat a rival by the other.
+const NEGLIGIBLE_FACTOR: f64 = 1.05;
+
+/// Returns those of `nodes` that have not failed, and that are no less reliable than any other.
+pub(super) fn most_reliable<'r, 'a>(nodes: &'r [Contender<'a>]) -> Vec<&'r Contender<'a>> {
+    let mut remaining: Vec<&Contender> = nodes.iter().collect();
+    remaining.retain(|node| node.outcome.is_comparable());
+
+    // The order matters. A contender that refuses values may lose none of the few that it accepts,
+    // and would make the others look unreliable. One that replies at once and loses values must not
+    // displace one that takes the time to deliver them.
+    for falls_short in [
+        Sample::refuses_more,
+        Sample::loses_more,
+        Sample::serves_less,
+    ] {
+        let rivals = remaining.clone();
+        remaining.retain(|node| {
+            let mut rivals = rivals.iter();
+            !rivals.any(|rival| falls_short(&node.sample, &rival.sample))
+        });
+    }
+    remaining
+}
+
+/// Orders contenders by `metric`. One without a figure comes last.
+pub(super) fn compare_scores(a: &Contender, b: &Contender, metric: RankingMetric) -> Ordering {
+    let [[a_low, a_high], [b_low, b_high]] =
+        [a, b].map(|node| node.score(metric).unwrap_or([f64::INFINITY; 2]));
+    a_high.total_cmp(&b_high).then(a_low.total_cmp(&b_low))
+}
+
+/// Returns the contender with the lowest `metric`, followed by those that it is not better than. The
+/// result is empty if fewer than two were measured, or if a range leaves the lead open.
+pub(super) fn leaders<'r, 'a>(
+    nodes: &[&'r Contender<'a>],
+    metric: RankingMetric,
+) -> Vec<&'r Contender<'a>> {
+    let mut leaders = nodes.to_vec();
+    leaders.retain(|node| node.score(metric).is_some());
+    leaders.sort_by(|a, b| compare_scores(a, b, metric));
+    let [best, _, ..] = leaders[..] else {
+        return Vec::new();
+    };
+    leaders.retain(|node| !best.is_better(node, metric));
+
+    // Overlapping ranges are no tie, and more runs would not tell them apart.
+    let mut scores = leaders.iter().filter_map(|node| node.score(metric));
+    if leaders.len() > 1 && scores.any(|[low, high]| low < high) {
+        return Vec::new();
+    }
+    leaders
+}
+
+/// Returns `true` if `first` beats `second` by messages and by `metric`: it is no worse by either,
+/// and better by one.
+pub(super) fn beats(first: &Contender, second: &Contender, metric: RankingMetric) -> bool {
+    if first.sample.is_less_reliable(&second.sample) {
+        return false;
+    }
+    let is_more_reliable =
+        metric == RankingMetric::Lost && second.sample.is_less_reliable(&first.sample);
+    let metrics = match metric {
+        RankingMetric::Lost => &[RankingMetric::Messages][..],
+        other => &[RankingMetric::Messages, other],
+    };
+
+    // Look at the means first. They settle nearly all pairs, without the cost of a statistical test.
+    let mut may_be_better = is_more_reliable;
+    for &metric in metrics {
+        let (Some([own_low, own_high]), Some([other_low, other_high])) =
+            (first.score(metric), second.score(metric))
+        else {
+            return false;
+        };
+        if own_low > NEGLIGIBLE_FACTOR * other_low || own_high > NEGLIGIBLE_FACTOR * other_high {
+            return false;
+        }
+        may_be_better |= own_high * (1.0 + MIN_CHANGE) < other_low;
+    }
+
+    may_be_better
+        && !metrics.iter().any(|&metric| second.is_lower(first, metric))
+        && (is_more_reliable
+            || metrics
+                .iter()
+                .any(|&metric| first.is_better(second, metric)))
+}
+
+/// The contenders from which the answer of a comparison is chosen.
+pub(super) struct Choice<'r, 'a> {
+    /// The most reliable contenders.
+    pub reliable: Vec<&'r Contender<'a>>,
+    /// Those of them that can win.
+    pub eligible: Vec<&'r Contender<'a>>,
+    /// `true` if some contenders cannot win only because they lost a few values.
+    pub prefers_valid: bool,
+    /// The metric that is weighed against the messages.
+    pub second_metric: RankingMetric,
+    /// The eligible contenders that no other beats. It is empty unless they are the answer: the
+    /// contenders come from `--vary`, there are no limits, and both metrics were measured.
+    pub unbeaten: Vec<&'r Contender<'a>>,
+}
+
+impl<'a> Ranking<'a> {
+    pub(super) fn choice(&self) -> Choice<'_, 'a> {
+        // Judge reliability before the limits. Losing values or refusing requests would otherwise
+        // be a way to meet a limit, and to win.
+        let reliable = most_reliable(&self.contenders);
+        let mut eligible = reliable.clone();
+        eligible.retain(|node| node.meets_limits);
+
+        // The user is choosing a node that should pass a test, so prefer a valid one to one that
+        // loses values, even if it loses too few to be less reliable.
+        let mut valid = eligible.clone();
+        valid.retain(|node| node.outcome == ContenderOutcome::Passed);
+        let prefers_valid =
+            (self.has_limits() || self.is_varied) && (1..eligible.len()).contains(&valid.len());
+        if prefers_valid {
+            eligible = valid;
+        }
+
+        let second_metric = self.second_metric(&eligible);
+        let mut unbeaten = Vec::new();
+        if self.is_varied
+            && !self.has_limits()
+            && eligible
+                .iter()
+                .all(|node| node.score(second_metric).is_some())
+        {
+            unbeaten.clone_from(&eligible);
+            unbeaten.retain(|node| {
+                !eligible
+                    .iter()
+                    .any(|rival| beats(rival, node, second_metric))
+            });
+        }
+
+        Choice {
+            reliable,
+            eligible,
+            prefers_valid,
+            second_metric,
+            unbeaten,
+        }
+    }
+
+    /// Returns the metric that is weighed against the messages of `nodes`. Unless the user has
+    /// chosen one, it is the median latency, or the maximum if only that tells them apart.
+    fn second_metric(&self, nodes: &[&Contender]) -> RankingMetric {
+        if !matches!(self.metric, RankingMetric::Messages | RankingMetric::Lost) {
+            return self.metric;
+        }
+
+        let [by_median, by_max] = [RankingMetric::MedianLatency, RankingMetric::MaxLatency]
+            .map(|metric| (1..nodes.len()).contains(&leaders(nodes, metric).len()));
+        if by_max && !by_median {
+            RankingMetric::MaxLatency
+        } else {
+            RankingMetric::MedianLatency
+        }
+    }
+
+    pub(super) fn has_limits(&self) -> bool {
+        let first = self.results.suite.first();
+        first.is_some_and(|test| !test.spec.assertions().is_empty())
+    }
+}
