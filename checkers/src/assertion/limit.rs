@@ -47,7 +47,7 @@ impl Comparison {
         symbol
     }
 
-    fn holds(self, left: f64, right: f64) -> bool {
+    pub(super) fn holds(self, left: f64, right: f64) -> bool {
         match self {
             Comparison::Less => left < right,
             Comparison::AtMost => left <= right,
@@ -82,9 +82,6 @@ impl Operand {
 pub struct Limit {
     pub(super) comparison: Comparison,
     pub(super) operand: Operand,
-    /// For a limit that refers to a baseline, the bound for each end of a range, in the operand's
-    /// unit. Comparing end by end lets an unchanged run meet `<= baseline`.
-    pub(super) ends: Option<[f64; 2]>,
 }
 
 impl Limit {
@@ -92,7 +89,6 @@ impl Limit {
         Limit {
             comparison,
             operand,
-            ends: None,
         }
     }
 
@@ -136,19 +132,10 @@ impl Limit {
     pub fn judge(self, metric: Metric) -> Validity {
         let [low, high] = ends_in_base_unit(metric);
         let bound = self.operand.value();
-        let comparisons = match self.ends {
-            Some([for_low, for_high]) => vec![(low, for_low), (high, for_high)],
-            // Also try the value that is closest to the bound, which matters for `==` and `!=`.
-            None => vec![(low, bound), (high, bound), (bound.clamp(low, high), bound)],
-        };
 
-        let results = comparisons.into_iter();
-        let mut results = results.map(|(value, bound)| self.comparison.holds(value, bound));
-        match results.all_equal_value() {
-            Ok(true) => Validity::Valid,
-            Ok(false) => Validity::Invalid,
-            Err(_) => Validity::Unknown,
-        }
+        // Also try the value that is closest to the bound, which matters for `==` and `!=`.
+        let values = [low, high, bound.clamp(low, high)].into_iter();
+        to_validity(values.map(|value| self.comparison.holds(value, bound)))
     }
 
     /// Formats `metric` in the unit of this limit, with about three digits. A value that is close to
@@ -191,6 +178,15 @@ impl Limit {
             }
             _ => format!("{}{unit}", three_digits(value)),
         }
+    }
+}
+
+/// Returns the verdict on a range from the `results` of comparing some of its values with a limit.
+pub(super) fn to_validity(mut results: impl Iterator<Item = bool>) -> Validity {
+    match results.all_equal_value() {
+        Ok(true) => Validity::Valid,
+        Ok(false) => Validity::Invalid,
+        Err(_) => Validity::Unknown,
     }
 }
 

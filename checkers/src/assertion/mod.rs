@@ -21,10 +21,9 @@ use crate::metrics::{Metric, Metrics};
 use crate::transactions;
 use crate::verdict::{Anomaly, Validity};
 use limit::Comparison;
-use relative::Margin;
 
 pub use limit::{Limit, Operand};
-pub use relative::format_change;
+pub use relative::{Margin, format_change};
 
 /// A condition on one metric, parsed from `<metric> <operator> <value>`.
 ///
@@ -42,8 +41,10 @@ pub struct Assertion {
 #[derive(Clone, Debug, PartialEq)]
 enum Condition {
     Fixed(Limit),
-    /// A limit that refers to a baseline, with the baseline's figure once that is known.
-    Relative(Margin, Option<Metric>),
+    /// A limit that refers to a baseline.
+    Relative(Margin),
+    /// The bound that an earlier release has derived from a baseline, for one run.
+    Resolved(Limit),
     Malformed(Reason),
 }
 
@@ -123,15 +124,11 @@ impl From<String> for Assertion {
 
 fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
     let (name, comparison, value) = split_condition(text)?;
-    let mut text = text.trim().to_owned();
 
-    let condition = if relative::mentions_baseline(value) {
-        let (margin, baseline) = relative::parse(comparison, value).ok_or(Reason::Margin)?;
-        // Messages quote the limit without the figures that a stored run adds.
-        if baseline.is_some() {
-            text = format!("{name} {margin}");
-        }
-        Condition::Relative(margin, baseline)
+    let condition = if let Some(bound) = relative::parse_resolved(value) {
+        Condition::Resolved(Limit::new(comparison, bound))
+    } else if relative::mentions_baseline(value) {
+        Condition::Relative(relative::parse(comparison, value).ok_or(Reason::Margin)?)
     } else {
         let operand = match parse_operand(value).map_err(Reason::Operand)? {
             Operand::Plain(share) if describe(&name).kind == MetricKind::Share => {
@@ -144,7 +141,7 @@ fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
     Ok(Assertion {
         name,
         condition,
-        text,
+        text: text.trim().to_owned(),
     })
 }
 
@@ -216,21 +213,20 @@ impl Assertion {
     }
 
     /// Returns the condition that the metric must meet, or `None` if the assertion is malformed or
-    /// still needs its baseline.
+    /// needs a baseline.
     #[must_use]
     pub fn limit(&self) -> Option<Limit> {
         match &self.condition {
-            Condition::Fixed(limit) => Some(*limit),
-            Condition::Relative(margin, baseline) => Some(margin.limit((*baseline)?)),
-            Condition::Malformed(_) => None,
+            Condition::Fixed(limit) | Condition::Resolved(limit) => Some(*limit),
+            Condition::Relative(_) | Condition::Malformed(_) => None,
         }
     }
 
     /// Returns the limit as it is written. For a relative limit, its operand is the margin.
     fn written_limit(&self) -> Result<Limit, Reason> {
         match &self.condition {
-            Condition::Fixed(limit) => Ok(*limit),
-            Condition::Relative(margin, _) => Ok(margin.limit),
+            Condition::Fixed(limit) | Condition::Resolved(limit) => Ok(*limit),
+            Condition::Relative(margin) => Ok(margin.limit),
             Condition::Malformed(reason) => Err(reason.clone()),
         }
     }
@@ -244,23 +240,22 @@ impl Assertion {
     /// Returns `true` if the limit refers to a baseline.
     #[must_use]
     pub fn is_relative(&self) -> bool {
-        matches!(self.condition, Condition::Relative(..))
+        matches!(
+            self.condition,
+            Condition::Relative(_) | Condition::Resolved(_)
+        )
     }
 
-    /// Returns `true` if the limit refers to a baseline, and has not been given its figure yet.
+    /// Returns the condition of a limit that needs a baseline.
     #[must_use]
-    pub fn needs_baseline(&self) -> bool {
-        matches!(self.condition, Condition::Relative(_, None))
-    }
-
-    /// Gives a relative limit the `figure` that its baseline has measured.
-    pub fn set_baseline(&mut self, figure: Metric) {
-        if let Condition::Relative(_, baseline) = &mut self.condition {
-            *baseline = Some(figure);
+    pub fn margin(&self) -> Option<&Margin> {
+        match &self.condition {
+            Condition::Relative(margin) => Some(margin),
+            _ => None,
         }
     }
 
-    /// Returns the text as the user wrote it, without the figure of a baseline.
+    /// Returns the text as the user wrote it.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -271,7 +266,7 @@ impl Assertion {
     /// # Errors
     /// Returns an error if [`Assertion::verify_metric`] does, or if the limit needs a baseline.
     pub fn verify(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
-        if self.needs_baseline() {
+        if self.margin().is_some() {
             return Err(self.error(Reason::NoBaseline));
         }
         self.verify_metric(catalog)
@@ -353,48 +348,18 @@ impl Assertion {
         };
         match limit.judge(metric) {
             Validity::Valid => return Ok(()),
-            Validity::Unknown => return Err(self.undecided(self.describe_range(limit, metric))),
+            Validity::Unknown => return Err(self.undecided(describe_range(limit, metric))),
             Validity::Invalid => {}
         }
 
-        let measured = self.describe_measured(limit, metric);
-        let text = format!("`{}` does not hold: {measured}", short(&self.text));
+        // The text ends with the measured value, so that its unit can be appended.
+        let measured = limit.format_measured(metric);
+        let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
         let anomaly = Anomaly {
             metric: Some(self.name.clone()),
             ..Anomaly::new(AnomalyKind::Assertion, text)
         };
         Err((Validity::Invalid, anomaly))
-    }
-
-    /// Returns a phrase that ends with the measured value, so that its unit can be appended.
-    fn describe_measured(&self, limit: Limit, metric: Metric) -> String {
-        let new = limit.format_measured(metric);
-        let Condition::Relative(_, Some(baseline)) = self.condition else {
-            return format!("measured {new}");
-        };
-        let old = limit.format_measured(baseline);
-        if [baseline, metric]
-            .iter()
-            .any(|each| matches!(each, Metric::Range { .. }))
-        {
-            return format!("the baseline had {old}, and this run has {new}");
-        }
-        match format_change(baseline.as_f64(), metric.as_f64()) {
-            Some(change) => format!("changed by {change}, from {old} to {new}"),
-            None => format!("changed from {old} to {new}"),
-        }
-    }
-
-    /// Says what is known about a time that neither meets nor misses its limit.
-    fn describe_range(&self, limit: Limit, metric: Metric) -> String {
-        if self.is_relative() {
-            self.describe_measured(limit, metric)
-        } else if metric.ends() == [0.0, f64::INFINITY] {
-            "the records do not show this time".to_owned()
-        } else {
-            let range = limit.format_measured(metric);
-            format!("the records show only that it was {range}")
-        }
     }
 
     /// Returns the result of an assertion that cannot be evaluated for this `reason`.
@@ -414,15 +379,19 @@ impl Assertion {
     }
 }
 
-/// Formats the text from which the assertion can be parsed again, including the figure of a baseline.
+/// Says what is known about a time that neither meets nor misses its limit.
+fn describe_range(limit: Limit, metric: Metric) -> String {
+    if metric.ends() == [0.0, f64::INFINITY] {
+        return "the records do not show this time".to_owned();
+    }
+    let range = limit.format_measured(metric);
+    format!("the records show only that it was {range}")
+}
+
+/// Formats the text from which the assertion can be parsed again.
 impl fmt::Display for Assertion {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        match &self.condition {
-            Condition::Relative(margin, Some(figure)) => {
-                write!(f, "{} {}", self.name, margin.format_resolved(*figure))
-            }
-            _ => f.write_str(&self.text),
-        }
+        f.write_str(&self.text)
     }
 }
 

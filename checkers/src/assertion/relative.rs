@@ -1,59 +1,52 @@
 //! Limits that refer to an earlier result, such as `net.servers.bytes-per-op <= baseline + 10%`.
 //!
-//! Such a limit cannot be checked as it is written. Before each run, it is *resolved*, which gives
-//! it the baseline's figure. The run stores it as `net.servers.bytes-per-op <= 440 (baseline 400 +
-//! 10%)`, so that it can be repeated without the baseline.
+//! No single run can check such a limit. It is judged afterward, on the means over a test's seeds.
 
 use std::fmt;
-use std::time::Duration;
 
-use swelkie_protocol::units::{exact_duration, parse_duration};
-
-use super::limit::{Comparison, Limit, Operand, ends_in_base_unit};
+use super::limit::{Comparison, Limit, Operand, ends_in_base_unit, to_validity};
 use super::parse_operand;
-use crate::history::Nanos;
 use crate::metrics::Metric;
-use crate::range::TimeRange;
+use crate::verdict::Validity;
 
 const KEYWORD: &str = "baseline";
 
 /// The way in which a metric is compared with its value in a baseline.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Margin {
+pub struct Margin {
     /// The comparison, with the margin as its operand. A margin that is subtracted is negative.
-    pub limit: Limit,
+    pub(super) limit: Limit,
     /// The margin as it was written, such as `+ 10%`. It is empty if there is none.
     text: String,
 }
 
 impl Margin {
-    /// Returns the limit that the condition comes to if the baseline has measured `figure`.
-    pub(super) fn limit(&self, figure: Metric) -> Limit {
-        let ends = ends_in_base_unit(figure).map(|end| operand(self.apply(end), figure).value());
-        let [low, high] = ends;
-        let shown = if high.is_finite() { high } else { low };
-        Limit {
-            ends: Some(ends),
-            ..Limit::new(self.limit.comparison, operand(shown, figure))
-        }
+    /// Judges the `current` figure against that of the `baseline`.
+    ///
+    /// Ranges are compared end by end, so that an unchanged figure meets `<= baseline`. The result
+    /// is unknown if only one end meets the limit.
+    #[must_use]
+    pub fn judge(&self, baseline: Metric, current: Metric) -> Validity {
+        let ends = current.ends().into_iter().zip(self.bounds(baseline));
+        to_validity(ends.map(|(value, bound)| self.limit.comparison.holds(value, bound)))
     }
 
-    fn apply(&self, base: f64) -> f64 {
-        if base.is_infinite() {
-            return base;
-        }
-        match self.limit.operand {
-            Operand::Percent(share) => base + base * share,
-            Operand::Plain(margin) | Operand::Time(margin) => base + margin,
-        }
-    }
-
-    /// Formats the condition for a baseline with this `figure`, as in `<= 440 (baseline 400 + 10%)`.
-    pub(super) fn format_resolved(&self, figure: Metric) -> String {
-        let bound = format_exactly(self.limit(figure).operand);
-        let base = format_figure(figure);
-        let origin = format!("{KEYWORD} {base} {}", self.text);
-        format!("{} {bound} ({})", self.limit.operator(), origin.trim_end())
+    /// Returns the bound for each of the [ends](Metric::ends) of a figure, given that of the
+    /// `baseline`.
+    #[must_use]
+    pub fn bounds(&self, baseline: Metric) -> [f64; 2] {
+        ends_in_base_unit(baseline).map(|base| {
+            let bound = match self.limit.operand {
+                _ if base.is_infinite() => base,
+                Operand::Percent(share) => base + base * share,
+                Operand::Plain(margin) | Operand::Time(margin) => base + margin,
+            };
+            // Round a time to nanoseconds, so that a figure can be exactly on its bound.
+            match baseline.range() {
+                Some(_) => bound.round() / 1e6,
+                None => bound,
+            }
+        })
     }
 }
 
@@ -62,22 +55,6 @@ impl fmt::Display for Margin {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let text = format!("{} {KEYWORD} {}", self.limit.operator(), self.text);
         f.write_str(text.trim_end())
-    }
-}
-
-/// Returns `value` as an operand with the unit of `figure`.
-fn operand(value: f64, figure: Metric) -> Operand {
-    match figure {
-        Metric::Count(_) | Metric::Number(_) => Operand::Plain(value),
-        Metric::Duration(_) | Metric::Range { .. } => Operand::Time(value.round().max(0.0)),
-    }
-}
-
-/// Formats an operand without rounding it, so that an unchanged figure meets `<= baseline`.
-fn format_exactly(operand: Operand) -> String {
-    match operand {
-        Operand::Plain(number) | Operand::Percent(number) => number.to_string(),
-        Operand::Time(nanos) => exact_duration(Duration::from_nanos(nanos as u64)),
     }
 }
 
@@ -100,58 +77,21 @@ pub(super) fn mentions_baseline(value: &str) -> bool {
     value.to_lowercase().contains(KEYWORD)
 }
 
-/// Parses a `value` such as `baseline + 10%`, or `440 (baseline 400 + 10%)`, which also has the
-/// baseline's figure.
-pub(super) fn parse(comparison: Comparison, value: &str) -> Option<(Margin, Option<Metric>)> {
-    let (text, figure) = match value.strip_prefix(KEYWORD) {
-        Some(margin) => (margin.trim(), None),
-        None => {
-            // The bound follows from the rest, and is only there for the reader.
-            let (bound, origin) = value.strip_suffix(')')?.split_once('(')?;
-            parse_operand(bound.trim()).ok()?;
-
-            let origin = origin.strip_prefix(KEYWORD)?.trim();
-            let (figure, margin) = origin.split_once(' ').unwrap_or((origin, ""));
-            (margin, Some(parse_figure(figure)?))
-        }
-    };
-
-    let margin = Margin {
+/// Parses a `value` such as `baseline + 10%`.
+pub(super) fn parse(comparison: Comparison, value: &str) -> Option<Margin> {
+    let text = value.strip_prefix(KEYWORD)?.trim();
+    Some(Margin {
         limit: Limit::new(comparison, parse_margin(text)?),
         text: text.to_owned(),
-    };
-    Some((margin, figure))
-}
-
-/// Formats the figure of a baseline without rounding it. A range is written as `1s..2s` or `1s..`.
-fn format_figure(figure: Metric) -> String {
-    let format = |nanos| exact_duration(Duration::from_nanos(nanos));
-    match figure {
-        Metric::Count(_) | Metric::Number(_) => figure.as_f64().to_string(),
-        Metric::Duration(nanos) => format(nanos),
-        Metric::Range { range, .. } => {
-            let at_most = range.at_most.map(format).unwrap_or_default();
-            format!("{}..{at_most}", format(range.at_least))
-        }
-    }
-}
-
-/// Parses the result of [`format_figure`].
-fn parse_figure(text: &str) -> Option<Metric> {
-    if let Some((at_least, at_most)) = text.split_once("..") {
-        let parse = |end| Some(parse_duration(end, None).ok()?.as_nanos() as Nanos);
-        let at_most = if at_most.is_empty() {
-            Nanos::MAX
-        } else {
-            parse(at_most)?
-        };
-        return Some(Metric::within(TimeRange::new(parse(at_least)?, at_most)));
-    }
-
-    Some(match parse_operand(text).ok()? {
-        Operand::Plain(number) | Operand::Percent(number) => Metric::Number(number),
-        Operand::Time(nanos) => Metric::Duration(nanos as u64),
     })
+}
+
+/// Returns the bound of a `value` such as `440 (baseline 400 + 10%)`. Stored runs can have a limit
+/// in this form, which an earlier release had worked out for their seed.
+pub(super) fn parse_resolved(value: &str) -> Option<Operand> {
+    let (bound, origin) = value.strip_suffix(')')?.split_once('(')?;
+    origin.strip_prefix(KEYWORD)?;
+    parse_operand(bound.trim()).ok()
 }
 
 /// Formats the change from `old` to `new`, such as `+12%`. Returns `None` for a change from zero,
@@ -177,52 +117,36 @@ mod tests {
     use super::*;
     use crate::assertion::{Assertion, Reason};
     use crate::catalog::MetricCatalog;
+    use crate::history::Nanos;
     use crate::metrics::Metrics;
+    use crate::range::TimeRange;
 
     const MS: u64 = 1_000_000;
 
-    fn resolve(text: &str, figure: Metric) -> String {
-        let mut assertion = Assertion::from(text);
-        assertion.set_baseline(figure);
-        assertion.to_string()
+    fn judge(text: &str, old: Metric, new: Metric) -> Validity {
+        Assertion::from(text).margin().unwrap().judge(old, new)
     }
 
-    /// Returns the message of the anomaly, or `None` if the limit holds.
-    fn evaluate(text: &str, old: Metric, new: Metric) -> Option<String> {
-        let assertion = Assertion::from(resolve(text, old));
-        let mut metrics = Metrics::default();
-        metrics.set(assertion.name(), new);
-        Some(assertion.evaluate(&metrics).err()?.1.text)
+    fn range(at_least: Nanos, at_most: Nanos) -> Metric {
+        Metric::within(TimeRange::new(at_least * MS, at_most.saturating_mul(MS)))
     }
 
     #[test]
-    fn resolved_limit_starts_with_its_number() {
-        for (text, figure, expected) in [
+    fn margin_is_met_up_to_its_bound() {
+        let [count, time] = [Metric::Count, Metric::Duration];
+        for (text, old, last, beyond) in [
+            ("a <= baseline + 10%", count(100), count(110), count(111)),
+            ("a>=baseline-3", count(7), count(4), count(3)),
             (
-                "a <= baseline + 10%",
-                Metric::Number(400.0),
-                "a <= 440 (baseline 400 + 10%)",
+                "a <= baseline + 50ms",
+                time(100_100_000),
+                time(150_100_000),
+                time(150_100_001),
             ),
-            ("a>=baseline-3", Metric::Count(7), "a >= 4 (baseline 7 -3)"),
-            ("a == baseline", Metric::Count(7), "a == 7 (baseline 7)"),
-            (
-                "a.median < baseline + 50ms",
-                Metric::Duration(MS),
-                "a.p50 < 51ms (baseline 1ms + 50ms)",
-            ),
-            (
-                "a < baseline - 50%",
-                Metric::Duration(80 * MS),
-                "a < 40ms (baseline 80ms - 50%)",
-            ),
-            (
-                "a > baseline - 1s",
-                Metric::Duration(MS),
-                "a > 0s (baseline 1ms - 1s)",
-            ),
+            ("a < baseline - 50%", time(80), time(39), time(40)),
         ] {
-            assert_eq!(resolve(text, figure), expected);
-            assert_eq!(Assertion::from(expected).to_string(), expected);
+            assert_eq!(judge(text, old, last), Validity::Valid, "{text}");
+            assert_eq!(judge(text, old, beyond), Validity::Invalid, "{text}");
         }
     }
 
@@ -234,26 +158,35 @@ mod tests {
             Metric::Count(104),
             Metric::Duration(0),
             Metric::Duration(1_234_567_891),
-            Metric::within(TimeRange::new(0, 7 * MS)),
-            Metric::within(TimeRange::new(7 * MS, Nanos::MAX)),
+            range(0, 7),
+            range(7, Nanos::MAX),
         ] {
-            assert_eq!(evaluate("a == baseline", figure, figure), None);
-            assert!(evaluate("a < baseline", figure, figure).is_some());
+            assert_eq!(judge("a == baseline", figure, figure), Validity::Valid);
+            assert_eq!(judge("a < baseline", figure, figure), Validity::Invalid);
         }
     }
 
     #[test]
-    fn missed_limit_gives_both_figures() {
-        let message = |old, new| evaluate("a <= baseline + 10%", old, new);
-        assert_eq!(message(Metric::Count(100), Metric::Count(110)), None);
-        assert_eq!(
-            message(Metric::Count(100), Metric::Count(111)).unwrap(),
-            "`a <= baseline + 10%` does not hold: changed by +11.0%, from 100 to 111"
-        );
-        assert_eq!(
-            message(Metric::Duration(0), Metric::Duration(30 * MS)).unwrap(),
-            "`a <= baseline + 10%` does not hold: changed from 0 ms to 30 ms"
-        );
+    fn ranges_are_compared_end_by_end() {
+        let judge = |new| judge("a <= baseline + 10%", range(100, 200), new);
+        assert_eq!(judge(range(110, 220)), Validity::Valid);
+        assert_eq!(judge(range(111, 221)), Validity::Invalid);
+        assert_eq!(judge(range(111, 220)), Validity::Unknown);
+        assert_eq!(judge(range(0, Nanos::MAX)), Validity::Unknown);
+    }
+
+    #[test]
+    fn limit_of_a_stored_run_keeps_its_bound_and_its_text() {
+        let text = "a <= 440 (baseline 400 + 10%)";
+        let limit = Assertion::from(text);
+        assert!(limit.is_relative() && limit.margin().is_none());
+        assert_eq!(limit.to_string(), text);
+
+        for (count, holds) in [(440, true), (441, false)] {
+            let mut metrics = Metrics::default();
+            metrics.count("a", count);
+            assert_eq!(limit.evaluate(&metrics).is_ok(), holds);
+        }
     }
 
     #[test]

@@ -72,7 +72,7 @@ impl Reference {
         }
 
         let mut fixed = spec.clone();
-        TestBaseline::First.resolve_limits(&mut fixed);
+        suite::remove_relative_limits(&mut fixed);
         let (mut test, plan) = runner::plan_test(name, fixed, seeds, harness)?;
         suite::verify_relative_limits(&spec)?;
 

@@ -16,7 +16,7 @@ use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
     self, Baseline, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits,
-    SuiteState, TestCase, Watcher,
+    SuiteState, TestCase, TestResults, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
@@ -302,12 +302,14 @@ impl<'a> Runner<'a> {
         runs
     }
 
-    /// Points `latest` at the first failed run. Scripts and commands such as `swelkie show` take
-    /// their run from there, and a run that started later may have passed.
-    pub(crate) fn link_first_failure(&self, runs: &[RunResult]) {
-        let first_failure = runs
-            .iter()
-            .filter(|run| run.failed())
+    /// Points `latest` at the first failed run, or else at the worst run of a limit that was not
+    /// met. Scripts and commands such as `swelkie show` take their run from there, and a run that
+    /// started later may have passed.
+    pub(crate) fn link_first_failure(&self, results: &Results) {
+        let failed = results.runs().filter(|run| run.failed());
+        let worst = results.tests.iter().flat_map(TestResults::worst_runs);
+        let first_failure = failed
+            .chain(worst)
             .find_map(|run| Some((run.test, run.directory()?)));
         if let Some((test, directory)) = first_failure
             && let Err(error) = store::relink(self.suite.tests[test].spec.store(), directory)

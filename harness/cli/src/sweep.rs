@@ -52,9 +52,9 @@ pub(crate) fn run(
     runner.report_skipped = false;
     runner.keep_reports = harness.maelstrom_files;
     let runs = runner.run(SuiteKind::Sweep, progress)?;
-    runner.link_first_failure(&runs);
 
     let results = runner.results(&runs);
+    runner.link_first_failure(&results);
     let reports = runs.iter().filter_map(RunResult::report);
     test::print_maelstrom_results(reports, arguments, harness)?;
     runner.publish(&results, suite.page_store(), suite::write_sweep)?;

@@ -94,7 +94,10 @@ fn run_with_seeds(
         return sweep::run(arguments, spec, seeds, reference, harness, reporter);
     }
 
-    let mut test = TestCase::new(name(spec), spec.clone());
+    let mut test = TestCase {
+        harness: harness.clone(),
+        ..TestCase::new(name(spec), spec.clone())
+    };
     if !matches!(reference, Reference::Absent) {
         let seeds = Seeds::Consecutive {
             first: spec.seed().0,
@@ -188,7 +191,7 @@ fn run_once(
 ) -> Result<ExitStatus> {
     let spec = &test.spec_with_seed(test.spec.seed().0);
     let name = name(spec);
-    let mut report = match execute(spec, harness, arguments.runner.quiet) {
+    let mut report = match execute(spec, &test.harness, arguments.runner.quiet) {
         Ok(report) => report,
         Err(error) => {
             // A run that could not be executed still appears in the CI reports.
@@ -204,7 +207,11 @@ fn run_once(
         }
     };
 
-    report.baseline = suite::compare_run(test, &report);
+    // Shrinking repeats the run without its baseline, so it needs a failure of the run itself.
+    let should_shrink = arguments.runner.shrink && report.exit_status == ExitStatus::Failure;
+    if let Err(error) = suite::judge_only_run(test, &mut report) {
+        terminal::warn(&error.to_string());
+    }
     let has_input_files = arguments.runner.json && suite::embed_input_files(&mut report);
     if (report.baseline.is_some() || has_input_files)
         && let Err(error) = Store::reopen(report.run.directory.clone()).write_results(&report)
@@ -228,7 +235,7 @@ fn run_once(
     signals::render_postponed();
 
     match directory {
-        Some(directory) if arguments.runner.shrink && status == ExitStatus::Failure => {
+        Some(directory) if should_shrink => {
             shrink::shrink_after_run(&directory, status, arguments.runner.jobs, harness)
         }
         _ => Ok(status),

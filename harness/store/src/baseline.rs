@@ -6,6 +6,9 @@ use swelkie_checkers::{TimeRange, Validity};
 /// The comparison of all tests with a baseline.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Changes {
+    /// The file or directory of the baseline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
     /// The tests, in display order.
     pub tests: Vec<TestChanges>,
 }
@@ -35,6 +38,58 @@ pub struct TestChanges {
     pub verdicts: Vec<VerdictChange>,
     /// The compared metrics.
     pub figures: Vec<FigureChange>,
+    /// The limits that refer to the baseline.
+    #[serde(default)]
+    pub limits: Vec<LimitCheck>,
+}
+
+impl TestChanges {
+    /// Returns the verdict on the limits that refer to the baseline.
+    #[must_use]
+    pub fn validity(&self) -> Validity {
+        if self.figures.iter().any(|figure| figure.missed_limit) {
+            Validity::Invalid
+        } else if self.unmet_limits().next().is_some() {
+            Validity::Unknown
+        } else {
+            Validity::Valid
+        }
+    }
+
+    /// Iterates over the limits that were missed, or could not be decided.
+    pub fn unmet_limits(&self) -> impl Iterator<Item = &LimitCheck> {
+        let limits = self.limits.iter();
+        limits.filter(|limit| limit.outcome != LimitOutcome::Met)
+    }
+}
+
+/// A limit that refers to the baseline, which is judged on the means over a test's seeds.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LimitCheck {
+    /// The name of the metric.
+    pub metric: String,
+    /// The condition, such as `<= baseline + 10%`.
+    pub condition: String,
+    /// The result.
+    pub outcome: LimitOutcome,
+    /// `true` if the limit was missed, but by so little that other seeds might meet it.
+    pub could_be_chance: bool,
+    /// The seed that did most to break the limit, unless the limit was met or runs are missing.
+    pub worst_seed: Option<u64>,
+}
+
+/// The result of a [`LimitCheck`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LimitOutcome {
+    /// The mean meets the limit.
+    Met,
+    /// The mean misses the limit.
+    Missed,
+    /// A mean is a range, of which only one end meets the limit.
+    Undecided,
+    /// A run is missing, has failed or lacks the figure.
+    Unchecked,
 }
 
 /// A run whose verdict differs from that in the baseline.
@@ -69,7 +124,7 @@ pub struct FigureChange {
     pub trend: Trend,
     /// `true` if a run ended while its nodes were still sending, so that it missed some messages.
     pub is_cut_short: bool,
-    /// `true` if a run has missed a limit that refers to the baseline.
+    /// `true` if the figure has missed a limit that refers to the baseline.
     pub missed_limit: bool,
 }
 

@@ -53,6 +53,10 @@ pub struct Harness {
     /// The test that the runs belong to, which their results record.
     #[doc(hidden)]
     pub suite_test: Option<SuiteTest>,
+    /// `true` to leave the records of a valid run on disk under `--keep failed`, although its
+    /// results say that they are gone. The caller decides later whether the run has failed after all.
+    #[doc(hidden)]
+    pub postpones_discard: bool,
 }
 
 impl Default for Harness {
@@ -68,6 +72,7 @@ impl Default for Harness {
             interrupt: None,
             build: BuildWatch::default(),
             suite_test: None,
+            postpones_discard: false,
         }
     }
 }

@@ -116,9 +116,9 @@ fn run_and_report(
     runner.fail_fast = arguments.fail_fast;
     let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.runner.quiet);
     let runs = runner.run(SuiteKind::Suite, progress)?;
-    runner.link_first_failure(&runs);
 
     let results = runner.results(&runs);
+    runner.link_first_failure(&results);
     let suggests_detector = loaded.iter().all(LoadedSuite::is_builtin)
         && results.exit_status == ExitStatus::Success
         && suite.specs().next().is_some_and(overlooks_races);

@@ -125,16 +125,30 @@ fn costlier_node_fails_the_suite_in_every_output() {
     assert_eq!(output.status.code(), Some(1));
 
     let sentence = "Limit not met in cost: messages per operation +100%";
-    let message = "does not hold: changed by +100%, from";
     let summary = text(&output.stdout);
     assert_says(&summary, sentence);
-    assert_says(
-        &summary,
-        "The verdict in cost changed from Valid to INVALID (seeds 7, 8 and 9).",
-    );
+    assert_says(&summary, "FAILED: ci: 1 of 2 tests failed");
+    assert_says(&summary, "dependency `cost` did not meet its limits");
+    assert_says(&summary, "The baseline is base.json.");
+    assert!(!summary.contains("Chance"), "{summary}");
     assert_says(&summary, "+100% limit not met");
-    assert_says(&project.read("junit.xml"), message);
-    assert_says(&project.read("store/suite/ci-2/report.html"), sentence);
+    assert_says(&project.read("junit.xml"), "failures=\"1\"");
+    assert_says(&project.read("junit.xml"), "messages per operation +100%");
+
+    // Of the two limits, the page marks only the one that was missed.
+    let page = project.read("store/suite/ci-2/report.html");
+    assert_says(&page, sentence);
+    let marked = page
+        .split("<tr")
+        .filter(|row| row.starts_with(" class=\"failed"));
+    let [row] = marked.collect::<Vec<_>>()[..] else {
+        panic!("{page}");
+    };
+    assert!(
+        row.contains("&lt;= baseline + 10%") && row.contains("not met"),
+        "{row}"
+    );
+    assert_says(&page, "&gt;= baseline<");
     assert_says(&project.read("summary.md"), "| limit not met |");
 
     let messages = &project.json(line)["baseline"]["tests"][0]["figures"][0];
@@ -146,19 +160,75 @@ fn costlier_node_fails_the_suite_in_every_output() {
 }
 
 #[test]
-fn stored_run_needs_no_baseline() {
+fn limit_applies_to_the_mean_and_not_to_each_run() {
     let project = Project::with_baseline();
+    let saved: Value = serde_json::from_str(&project.read("base.json")).unwrap();
+    let check = |factors: [f64; 3], status| {
+        let mut baseline = saved.clone();
+        for (index, factor) in factors.into_iter().enumerate() {
+            let cost =
+                &mut baseline["tests"][0]["runs"][index]["figures"]["net.servers.msgs-per-op"];
+            *cost = (cost.as_f64().unwrap() * factor).into();
+        }
+        project.write("edited.json", &baseline.to_string());
+        project.run(status, "suite ci.toml --only cost --baseline edited.json")
+    };
+
+    // Seed 8 costs 25% more than in the baseline.
+    check([1.0, 0.8, 1.0], 0);
+
+    let summary = check([1.0, 0.5, 1.0], 1);
+    assert_says(
+        &summary,
+        "a limit that refers to the baseline is not met in 3 runs",
+    );
+    assert_says(&summary, "Chance could explain that, so try more seeds");
+    assert_says(&summary, "worst run cost, seed 8");
+}
+
+#[test]
+fn missed_limit_keeps_the_records_of_the_worst_seed_only() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --only cost --baseline base.json";
+    let with_records = |store: &str| {
+        let runs = fs::read_dir(project.path().join(store).join("broadcast")).unwrap();
+        let runs = runs.map(|entry| entry.unwrap().path());
+        runs.filter(|run| !run.is_symlink() && run.join("history.jsonl").exists())
+            .count()
+    };
+
+    project.run(0, &format!("{line} --store met"));
+    assert_eq!(with_records("met"), 0);
     project.run(
         1,
-        "suite ci.toml --baseline base.json --builtin flood-retry",
+        &format!("{line} --builtin flood-retry --store none --keep none"),
     );
-    fs::remove_file(project.path().join("base.json")).unwrap();
+    assert_eq!(with_records("none"), 0);
 
+    project.run(1, &format!("{line} --builtin flood-retry --store missed"));
+    assert_eq!(with_records("missed"), 1);
+    assert_says(&project.read("missed/latest/report.html"), "Limit not met");
+    let report: Value = serde_json::from_str(&project.read("missed/latest/results.json")).unwrap();
+    assert!(report["spec"]["assert"].is_null(), "{report}");
+}
+
+#[test]
+fn only_run_fails_with_its_limit() {
+    let project = Project::new();
+    project.save(&format!("{TEST} --builtin flood --seed 1"));
+    let line = format!(
+        "{TEST} --builtin flood-retry --baseline base.json --keep failed --junit junit.xml \
+         --assert 'net.servers.msgs <= baseline + 10%'"
+    );
+
+    assert_says(
+        &project.run(1, &line),
+        "INVALID: a limit that refers to the baseline",
+    );
+    assert_says(&project.read("junit.xml"), "failures=\"1\"");
+    assert!(project.path().join("store/latest/history.jsonl").exists());
     let report: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
-    let arguments = common::printed_arguments(report["run"]["command"].as_str().unwrap());
-    let output = common::swelkie(project.path(), &arguments);
-    assert_eq!(output.status.code(), Some(1));
-    assert_says(&text(&output.stdout), "changed by +100%");
+    assert_eq!(report["validity"], "invalid");
 }
 
 #[test]
@@ -371,14 +441,6 @@ fn failed_run_yields_neither_a_limit_nor_a_claim_about_latency() {
 }
 
 #[test]
-fn computed_limit_is_shown_rounded() {
-    let project = Project::new();
-    let limit = "--assert 'net.servers.msgs-per-op <= 99.61959183 (baseline 90.5632653 + 10%)'";
-    let summary = project.run(0, &format!("{TEST} --builtin flood --test-count 2 {limit}"));
-    assert_says(&summary, "<= 99.6 ");
-}
-
-#[test]
 fn results_of_the_first_release_are_refused() {
     let project = Project::new();
     let store = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/0.1.0/store");
@@ -498,12 +560,15 @@ fn cheaper_node_is_better_only_if_it_works() {
 }
 
 #[test]
-fn merge_compares_the_runs_of_all_shards() {
+fn shards_give_the_verdict_of_one_machine() {
     let project = Project::with_baseline();
     let line = "suite ci.toml --only cost --builtin flood-retry --baseline base.json";
     let whole = project.json(line);
+
+    // The first shard gets the whole test, and the second nothing.
     project.run(1, &format!("{line} --shard 1/2 --store parts"));
-    project.run(1, &format!("{line} --shard 2/2 --store parts"));
+    project.run(0, &format!("{line} --shard 2/2 --store parts"));
+    project.run(1, "merge parts");
     assert_eq!(project.json("merge parts")["baseline"], whole["baseline"]);
 
     project.run(1, &format!("{line} --shard 1/2 --store mixed"));

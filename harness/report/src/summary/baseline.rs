@@ -7,9 +7,9 @@ use swelkie_checkers::assertion::format_change;
 use swelkie_checkers::{Metric, TimeRange, catalog};
 use swelkie_protocol::text::{counted, excerpt, list, three_digits};
 use swelkie_protocol::units::percent;
-use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit};
+use swelkie_store::baseline::{Changes, FigureChange, LimitOutcome, TestChanges, Trend, Unit};
 
-use super::{FAINT, Overview, SummaryWriter, validity_label};
+use super::{FAINT, Overview, SummaryWriter, safe, validity_label};
 
 /// The length at which the names of tests and metrics are truncated.
 const MAX_NAME: usize = 48;
@@ -51,6 +51,9 @@ pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
             ));
         }
     }
+    for test in &changes.tests {
+        lines.extend(limit_sentences(test, &about(test)));
+    }
     for claim in Claim::ALL {
         for test in &changes.tests {
             let figures = test
@@ -78,13 +81,77 @@ pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
             list(&names, MAX_LISTED)
         ));
     }
+    if let Some(source) = &changes.source {
+        lines.push(format!("The baseline is {}.", safe(source)));
+    }
     lines
+}
+
+/// Returns the sentences about the limits that refer to the baseline, and that `test` has not met.
+#[must_use]
+pub fn describe_limits(test: &TestChanges) -> Vec<String> {
+    limit_sentences(test, "")
+}
+
+/// Like [`describe_limits`]. `about` names the test, as in ` in cost`.
+fn limit_sentences(test: &TestChanges, about: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    for figure in test.figures.iter().filter(|figure| figure.missed_limit) {
+        let limits = test.limits.iter();
+        let mut missed = limits
+            .filter(|limit| limit.metric == figure.metric && limit.outcome == LimitOutcome::Missed);
+
+        let mut line = format!("Limit not met{about}: {}", describe(figure));
+        if let Some(limit) = missed.next() {
+            line += &format!(", but it must be {}", safe(&limit.condition));
+            if limit.could_be_chance {
+                line += ". Chance could explain that, so try more seeds, also in the baseline";
+            }
+        }
+        lines.push(line + ".");
+    }
+
+    for (outcome, reason) in [
+        (LimitOutcome::Undecided, "only one end of a range meets it"),
+        (
+            LimitOutcome::Unchecked,
+            "a run has failed, is missing or lacks the figure",
+        ),
+    ] {
+        let limits = test.limits.iter().filter(|limit| limit.outcome == outcome);
+        let labels: BTreeSet<String> = limits.map(|limit| label(&limit.metric)).collect();
+        if !labels.is_empty() {
+            let labels = list(&Vec::from_iter(labels), MAX_LISTED);
+            lines.push(format!(
+                "Limit undecided{about}, because {reason}: {labels}."
+            ));
+        }
+    }
+    lines
+}
+
+/// Formats the mean of `metric` in `test` with its change, as in `155 ms on average (+12%)`.
+#[must_use]
+pub fn format_mean(test: &TestChanges, metric: &str) -> String {
+    let mut figures = test.figures.iter();
+    let Some(figure) = figures.find(|figure| figure.metric == metric && figure.current.is_some())
+    else {
+        return "–".to_owned();
+    };
+
+    let mut text = format_value(figure.current, figure.current_range, figure.unit);
+    if test.paired_runs > 1 {
+        text += " on average";
+    }
+    if let Some(change) = percentage(figure) {
+        text += &format!(" ({change})");
+    }
+    text
 }
 
 /// What a sentence says about a figure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Claim {
-    MissedLimit,
     Worse,
     Changed,
     Better,
@@ -94,17 +161,12 @@ enum Claim {
 
 impl Claim {
     /// The claims in the order of their sentences.
-    const ALL: [Claim; 5] = [
-        Claim::MissedLimit,
-        Claim::Worse,
-        Claim::Changed,
-        Claim::Better,
-        Claim::Moved,
-    ];
+    const ALL: [Claim; 4] = [Claim::Worse, Claim::Changed, Claim::Better, Claim::Moved];
 
     fn of(figure: &FigureChange) -> Option<Claim> {
         match figure.trend {
-            _ if figure.missed_limit => Some(Claim::MissedLimit),
+            // The sentence about the limit already has the change.
+            _ if figure.missed_limit => None,
             Trend::Worse => Some(Claim::Worse),
             Trend::Changed => Some(Claim::Changed),
             Trend::Better => Some(Claim::Better),
@@ -115,7 +177,6 @@ impl Claim {
 
     fn opening(self) -> &'static str {
         match self {
-            Claim::MissedLimit => "Limit not met",
             Claim::Worse => "Worse",
             Claim::Changed => "Changed",
             Claim::Better => "Better",
@@ -155,7 +216,7 @@ fn describe_no_change(changes: &Changes) -> Option<&'static str> {
 
 /// Returns a phrase such as `bytes per operation +12%`.
 fn describe(figure: &FigureChange) -> String {
-    let label = label(figure);
+    let label = label(&figure.metric);
     match percentage(figure) {
         Some(change) => format!("{label} {change}"),
         None => format!(
@@ -173,8 +234,8 @@ fn percentage(figure: &FigureChange) -> Option<String> {
     format_change(figure.baseline?, figure.current?)
 }
 
-fn label(figure: &FigureChange) -> String {
-    catalog::label(&figure.metric).unwrap_or_else(|| excerpt(&figure.metric, MAX_NAME))
+fn label(metric: &str) -> String {
+    catalog::label(metric).unwrap_or_else(|| excerpt(metric, MAX_NAME))
 }
 
 fn format_value(value: Option<f64>, range: Option<TimeRange>, unit: Unit) -> String {
@@ -205,7 +266,7 @@ pub fn overview(changes: &Changes) -> Overview {
         for figure in &test.figures {
             rows.push(vec![
                 std::mem::take(&mut name),
-                label(figure),
+                label(&figure.metric),
                 format_value(figure.baseline, figure.baseline_range, figure.unit),
                 format_value(figure.current, figure.current_range, figure.unit),
                 percentage(figure).unwrap_or_default(),
@@ -269,6 +330,10 @@ fn notes(changes: &Changes) -> Vec<String> {
             "not comparable: a run has failed, has served fewer operations, or lacks the figure",
         ),
         (
+            tests().any(limits_a_range),
+            "a limit compares two ranges end by end, and cannot see a change inside them",
+        ),
+        (
             figures().any(|figure| figure.is_cut_short),
             "a run ended while nodes were still sending; pass --recovery-fixed to count all messages",
         ),
@@ -288,6 +353,18 @@ fn notes(changes: &Changes) -> Vec<String> {
 /// Returns `true` if `figure` is not judged because it is a time of a live run of `test`.
 fn is_live_time(test: &TestChanges, figure: &FigureChange) -> bool {
     test.is_live && figure.unit == Unit::Milliseconds
+}
+
+fn limits_a_range(test: &TestChanges) -> bool {
+    let mut ranges = test
+        .figures
+        .iter()
+        .filter(|figure| figure.current_range.is_some());
+    ranges.any(|figure| {
+        test.limits
+            .iter()
+            .any(|limit| limit.metric == figure.metric)
+    })
 }
 
 fn incomparable(test: &TestChanges) -> impl Iterator<Item = &FigureChange> {

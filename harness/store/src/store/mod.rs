@@ -320,7 +320,10 @@ impl Buffered {
 }
 
 /// Removes the history, the journal and the nodes' files.
-fn remove_records(directory: &Path) -> io::Result<()> {
+///
+/// # Errors
+/// Returns an error that names the path if a file cannot be removed.
+pub fn remove_records(directory: &Path) -> io::Result<()> {
     for name in [HISTORY, MESSAGES, EVENTS, "nodes", "node-logs", "shared"] {
         let path = directory.join(name);
         regular_file::remove(&path).map_err(|error| path_error("remove", &path, &error))?;

@@ -1,5 +1,6 @@
 //! Checks the conditions that `--assert` places on the metrics of a run.
 
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::catalog::Source;
 use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_store::metric_catalog;
@@ -12,9 +13,15 @@ pub(super) fn verify(spec: &RunSpec, workload: &dyn Workload) -> Result<(), Usag
         assertion
             .verify(&catalog)
             .map_err(|error| UsageError::invalid(Key::Assert, error))?;
-        if spec.no_messages() && assertion.metric().source == Source::Paths {
-            return Err(UsageError::LimitNeedsMessages(assertion.text().to_owned()));
-        }
+        check_measurable(spec, assertion)?;
+    }
+    Ok(())
+}
+
+/// Checks that a run of `spec` keeps the records from which the metric of `assertion` is measured.
+pub(crate) fn check_measurable(spec: &RunSpec, assertion: &Assertion) -> Result<(), UsageError> {
+    if spec.no_messages() && assertion.metric().source == Source::Paths {
+        return Err(UsageError::LimitNeedsMessages(assertion.text().to_owned()));
     }
     Ok(())
 }

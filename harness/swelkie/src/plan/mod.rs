@@ -36,6 +36,8 @@ use swelkie_workloads::labels::Labels;
 use swelkie_workloads::topology::Topology;
 use swelkie_workloads::{Workload, registry};
 
+pub(crate) use self::assertions::check_measurable;
+
 use self::timeouts::Timeouts;
 use crate::harness::Harness;
 use crate::harness::container_command;

@@ -107,7 +107,8 @@ impl<'a> RunFiles<'a> {
 
         let is_evidence =
             self.resolved.leaves_evidence && report.exit_status == ExitStatus::Failure;
-        self.store.finish(is_kept || is_evidence)?;
+        let is_undecided = self.resolved.harness.postpones_discard && spec.keep() == Keep::Failed;
+        self.store.finish(is_kept || is_evidence || is_undecided)?;
         // A write error is only a warning, because it does not affect the verdict.
         if let Err(error) = self.store.write_faults(schedule) {
             warnings.push(Warning::new(WarningKind::Storage, error.to_string()));

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_checkers::Validity;
 use swelkie_protocol::text::counted;
 use swelkie_report::ci;
+use swelkie_report::summary::baseline::describe_limits;
 
 use super::aggregate::weak_pass_warnings;
 use super::baseline::unchecked_limits;
@@ -35,8 +37,8 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
 }
 
 /// Returns test cases for the problems that belong to no single run: the problems found while
-/// merging shards, a suite that is incomplete because runs were skipped, and the tests that passed
-/// without exercising what they describe.
+/// merging shards, a suite that is incomplete because runs were skipped, the limits that refer to
+/// a baseline, and the tests that passed without exercising what they describe.
 #[must_use]
 pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     let problems = results.shard_problems.iter();
@@ -48,10 +50,16 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
         if test.runs.iter().all(RunResult::passed) {
             warnings.extend(unchecked_limits(test.test).map(str::to_owned));
         }
-        let (status, headline) = match test.gap() {
-            Some(gap) => (ci::Status::Error, format!("{gap}; {}", gap.help())),
-            None if warnings.is_empty() => continue,
-            None => (ci::Status::Passed, "no run failed".to_owned()),
+        let limits = test.changes.iter().flat_map(describe_limits).join(" ");
+        let (status, headline) = match (test.relative_validity(), test.gap()) {
+            (Validity::Invalid, _) => (ci::Status::Failed, limits),
+            // A run that has failed or was skipped has a case of its own.
+            (Validity::Unknown, _) if test.runs.iter().all(RunResult::passed) => {
+                (ci::Status::Error, limits)
+            }
+            (_, Some(gap)) => (ci::Status::Error, format!("{gap}; {}", gap.help())),
+            (_, None) if warnings.is_empty() => continue,
+            (_, None) => (ci::Status::Passed, "no run failed".to_owned()),
         };
 
         let spec = &test.test.spec;

@@ -84,8 +84,7 @@ impl Expectation {
             return None;
         }
 
-        // Take the limits from the run, in which a flag may have replaced some, and in which the
-        // relative ones have their baseline.
+        // Take the limits from the run, in which a flag may have replaced some.
         let limits = report.spec.assertions().iter();
         limits
             .filter(|limit| {

@@ -27,6 +27,22 @@ pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlie
     }
 }
 
+/// Writes where to find the runs that did most to break the limits of `test` that refer to the
+/// baseline. Writes nothing if a run has failed, because that failure matters more.
+pub(super) fn write_worst_runs(out: &mut SummaryWriter, test: &TestResults) {
+    if test.first_failure().is_some() {
+        return;
+    }
+    for run in test.worst_runs() {
+        out.blank_line();
+        out.fact(
+            "worst run",
+            &format!("{}, {}", short_name(test.test), run.name()),
+        );
+        write_command_and_files(out, run);
+    }
+}
+
 /// The parts of an anomaly that stay the same when one bug fails several tests.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Symptom<'a> {

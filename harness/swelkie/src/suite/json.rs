@@ -57,7 +57,7 @@ pub fn summary_json(results: &Results) -> Value {
 
 /// Returns the totals of one test. `all` supplies the name of the test's dependency.
 fn test_summary(results: &TestResults, all: &Results) -> Value {
-    let TestResults { test, runs } = *results;
+    let TestResults { test, runs, .. } = *results;
     let worst_metrics: Map<String, Value> = worst(&test.spec, runs)
         .into_iter()
         .map(|(name, worst)| {

@@ -55,8 +55,8 @@ use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
 pub use baseline::{
-    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, TestId, compare_run,
-    embed_input_files, verify_relative_limits,
+    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, TestId, embed_input_files,
+    has_relative_limits, judge_only_run, remove_relative_limits, verify_relative_limits,
 };
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
@@ -138,6 +138,9 @@ pub struct TestCase {
     /// What the runs are compared with, if the command has `--baseline`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<TestBaseline>,
+    /// The file or directory of the baseline. It may differ between shards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline_source: Option<String>,
     /// For a contender of a comparison, the values that `--vary` has given to its parameters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<Setting>,
@@ -163,6 +166,7 @@ impl TestCase {
             added: None,
             originals: Vec::new(),
             baseline: None,
+            baseline_source: None,
             settings: Vec::new(),
         }
     }
@@ -178,8 +182,8 @@ impl TestCase {
             run_to_end: self.spec.run_to_end.or(expects_kind.then_some(true)),
             ..self.spec.clone()
         };
-        if let Some(baseline) = &self.baseline {
-            baseline.resolve_limits(&mut spec);
+        if self.baseline.is_some() {
+            remove_relative_limits(&mut spec);
         }
         spec
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use swelkie_report::page::Page;
 use swelkie_report::suite::{FailedRun, FailedTest, ListedRun, PassedTest, SuiteSummary};
+use swelkie_report::summary::baseline::describe_limits;
 use swelkie_store::paths::create_numbered_directory;
 
 use super::failures::{describe_failures, describe_skipped};
@@ -18,7 +19,7 @@ const MAX_LISTED_RUNS: usize = 50;
 /// Returns the page of `results`, which belongs in a [directory](create_page_directory) of `store`.
 #[must_use]
 pub fn page(results: &Results, store: &Path) -> Page {
-    summarize(results, scorecard(results)).page(store)
+    summarize(results, scorecard(results, true)).page(store)
 }
 
 /// Creates a directory of `store` for the page of `results`, such as `suite/ci-1`.
@@ -64,7 +65,9 @@ pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> Suit
 }
 
 fn failed_test<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
-    test.first_failure()?;
+    if test.first_failure().is_none() {
+        return missed_limits(test);
+    }
 
     let failed = test.runs.iter().filter(|run| run.failed());
     Some(FailedTest {
@@ -74,6 +77,23 @@ fn failed_test<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
         failure_rate: format_failure_rate(test),
         runs: failed.take(MAX_LISTED_RUNS).map(failed_run).collect(),
         run_count: test.counts().failed,
+    })
+}
+
+/// Returns the section of a test whose runs have passed, but whose mean has missed a limit.
+fn missed_limits<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
+    if !test.has_failed() {
+        return None;
+    }
+    let worst: Vec<FailedRun> = test.worst_runs().map(failed_run).collect();
+    let sentences = describe_limits(test.changes.as_ref()?).join(" ");
+    Some(FailedTest {
+        name: &test.test.name,
+        description: format!("{sentences} This run was the furthest beyond the limit:"),
+        added: None,
+        failure_rate: None,
+        run_count: worst.len() as u64,
+        runs: worst,
     })
 }
 

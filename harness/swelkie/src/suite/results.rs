@@ -4,12 +4,14 @@ use std::fmt;
 use std::time::Duration;
 
 use itertools::Itertools as _;
+use swelkie_checkers::Validity;
 use swelkie_lab::interval::Proportion;
 use swelkie_report::summary::safe;
 use swelkie_store::ExitStatus;
-use swelkie_store::baseline::Changes;
+use swelkie_store::baseline::{Changes, TestChanges};
 
 use super::aggregate::{named_warnings, no_fault_fired};
+use super::figures::RunFigures;
 use super::{Counts, RunResult, RunSummary, TestCase, baseline, exit_status};
 use crate::shards::ShardProblem;
 
@@ -37,6 +39,8 @@ pub struct TestResults<'a> {
     pub test: &'a TestCase,
     /// The runs, in seed order. Never empty.
     pub runs: &'a [RunResult],
+    /// The changes since the baseline, if the test has one.
+    pub changes: Option<TestChanges>,
 }
 
 /// Something that no run of a test has exercised, so that the test is incomplete.
@@ -88,10 +92,7 @@ impl<'a> Results<'a> {
     ) -> Results<'a> {
         let tests: Vec<TestResults> = runs
             .chunk_by(|run, next| run.test == next.test)
-            .map(|runs| TestResults {
-                test: &suite[runs[0].test],
-                runs,
-            })
+            .map(|runs| TestResults::new(&suite[runs[0].test], runs))
             .collect();
 
         let mut exit_status = exit_status(runs, signal);
@@ -99,10 +100,24 @@ impl<'a> Results<'a> {
             exit_status = exit_status.max(ExitStatus::Inconclusive);
         }
 
+        for test in &tests {
+            exit_status = exit_status.max(baseline::exit_status(test.relative_validity()));
+        }
+
+        // A test with limits on its mean stays in one shard, which can leave others without a run.
+        if runs.is_empty() && signal.is_none() && suite.iter().any(TestCase::checks_relative_limits)
+        {
+            exit_status = ExitStatus::Success;
+        }
+
+        let changes: Vec<TestChanges> = tests
+            .iter()
+            .filter_map(|test| test.changes.clone())
+            .collect();
         Results {
             name,
             suite,
-            baseline: baseline::compare(&tests),
+            baseline: (!changes.is_empty()).then(|| baseline::summarize(&suite[0], changes)),
             tests,
             exit_status,
             wall,
@@ -139,6 +154,40 @@ impl<'a> Results<'a> {
 }
 
 impl<'a> TestResults<'a> {
+    /// Combines `test` with its `runs`, and compares them with the test's baseline.
+    pub(super) fn new(test: &'a TestCase, runs: &'a [RunResult]) -> TestResults<'a> {
+        let mut changes = None;
+        if test.baseline.is_some() {
+            let completed = runs.iter().filter_map(RunFigures::of_run);
+            changes = baseline::compare_test(test, completed.collect());
+        }
+        TestResults {
+            test,
+            runs,
+            changes,
+        }
+    }
+
+    /// Returns the verdict on the limits that refer to the baseline. It is valid if there are none.
+    #[must_use]
+    pub fn relative_validity(&self) -> Validity {
+        let changes = self.changes.as_ref();
+        changes.map_or(Validity::Valid, TestChanges::validity)
+    }
+
+    /// Returns `true` if a run has failed, or the test has missed a limit that refers to the baseline.
+    pub(super) fn has_failed(&self) -> bool {
+        self.first_failure().is_some() || self.relative_validity() == Validity::Invalid
+    }
+
+    /// Iterates over the runs that did most to break a limit that refers to the baseline.
+    pub fn worst_runs(&self) -> impl Iterator<Item = &'a RunResult> {
+        self.runs.iter().filter(|run| {
+            let changes = self.changes.as_ref();
+            changes.is_some_and(|changes| baseline::is_worst(run, changes))
+        })
+    }
+
     /// Counts the runs by outcome.
     #[must_use]
     pub fn counts(&self) -> Counts {

@@ -31,6 +31,7 @@ use std::thread;
 use std::time::Duration;
 
 use itertools::Itertools as _;
+use swelkie_checkers::Validity;
 use swelkie_engine::Progress;
 use swelkie_store::archive::Archive;
 use swelkie_store::store::Store;
@@ -38,7 +39,7 @@ use swelkie_store::store::Store;
 use super::cancellation::Cancellation;
 use super::queue::RunQueue;
 use super::worker::{FinishedJob, Worker, WorkerEvent, lock};
-use super::{RunOutcome, RunResult, TestCase};
+use super::{RunOutcome, RunResult, TestCase, TestResults, baseline};
 
 /// The longest time between two calls of [`Watcher::on_progress`].
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
@@ -125,6 +126,7 @@ pub fn run_suite(
         kept_reports: &kept_reports,
         watcher,
         runs: tests.iter().map(|_| None).collect(),
+        unmet: Vec::new(),
         done: 0,
         failed: 0,
         stop_reason: None,
@@ -153,6 +155,8 @@ struct Scheduler<'a> {
     watcher: &'a mut dyn Watcher,
     /// The results of each test, or `None` while the test is pending.
     runs: Vec<Option<Vec<RunResult>>>,
+    /// The tests that have not met a limit that refers to the baseline.
+    unmet: Vec<usize>,
     done: u64,
     failed: u64,
     /// The reason why no further runs are started.
@@ -249,6 +253,8 @@ impl Scheduler<'_> {
             Some(format!("dependency `{name}` failed"))
         } else if !runs.iter().all(RunResult::passed) {
             Some(format!("dependency `{name}` was skipped"))
+        } else if self.unmet.contains(&needed) {
+            Some(format!("dependency `{name}` did not meet its limits"))
         } else {
             None
         }
@@ -410,6 +416,10 @@ impl Scheduler<'_> {
             self.runs[test] = Some(runs);
         }
 
+        for &test in wave {
+            self.judge_relative_limits(test);
+        }
+
         // What is left of `finished` belongs to the added tests that were skipped.
         for run in discarded.iter().chain(&finished) {
             let reason = self
@@ -420,6 +430,27 @@ impl Scheduler<'_> {
             }
         }
     }
+
+    /// Judges the limits that refer to the baseline, once the test at `index` has all its results.
+    fn judge_relative_limits(&mut self, index: usize) {
+        let test = &self.tests[index];
+        let runs = self.runs[index].as_deref().unwrap_or_default();
+        if runs.is_empty() || !test.checks_relative_limits() {
+            return;
+        }
+
+        let results = TestResults::new(test, runs);
+        baseline::settle_records(&results);
+        if results.relative_validity() == Validity::Valid {
+            return;
+        }
+        self.unmet.push(index);
+        if self.limits.fail_fast && results.has_failed() {
+            self.failed += 1;
+            let reason = format!("an earlier test failed (`{}`)", test.name);
+            self.stop_reason.get_or_insert(reason);
+        }
+    }
 }
 
 /// Records in the stored run in `directory` that it was skipped for this `reason`. Ignores errors,
@@ -427,6 +458,7 @@ impl Scheduler<'_> {
 fn mark_skipped(directory: &Path, reason: String) {
     if let Ok(mut archive) = Archive::open(directory) {
         archive.report.run.skipped = Some(reason);
+        _ = baseline::discard_records(&archive.report);
         _ = Store::reopen(Some(archive.directory)).write_results(&archive.report);
     }
 }

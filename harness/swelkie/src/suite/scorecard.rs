@@ -12,7 +12,9 @@ use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_checkers::{Metric, Validity, catalog};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::exact_fraction;
+use swelkie_report::summary::baseline::format_mean;
 use swelkie_store::MESSAGES_PER_OPERATION;
+use swelkie_store::baseline::{LimitOutcome, TestChanges};
 
 use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
@@ -44,8 +46,9 @@ enum Shortfall {
 }
 
 /// Returns the scorecard, with a row for each metric of each test. Returns `None` if it would add
-/// nothing to the verdict, because there is at most one run, without metrics.
-pub(super) fn scorecard(results: &Results) -> Option<Table> {
+/// nothing to the verdict, because there is at most one run, without metrics. The terminal leaves out the
+/// limits that refer to a baseline, because its table of changes follows directly.
+pub(super) fn scorecard(results: &Results, shows_relative_limits: bool) -> Option<Table> {
     let shows_expected = results
         .tests
         .iter()
@@ -58,10 +61,13 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
     let mut has_lower_bound = false;
     for test in &results.tests {
         let mut scores = scores(test);
-        has_scores |= !scores.is_empty();
         has_several_values |= !scores.is_empty() && test.counts().completed() > 1;
+        if shows_relative_limits {
+            scores.extend(test.changes.iter().flat_map(relative_scores));
+        }
+        has_scores |= !scores.is_empty();
         has_lower_bound |= scores.iter().any(|score| score.is_lower_bound);
-        if test.counts().failed > 0 {
+        if test.has_failed() {
             lead_with_failure(test, &mut scores);
         }
         if scores.is_empty() {
@@ -83,7 +89,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
         }
         // Only the first row of a test has these cells.
         let mut heading = [name, expected, result(test)];
-        for score in scores {
+        for (index, score) in scores.into_iter().enumerate() {
             let mut row = Vec::from(std::mem::take(&mut heading));
             row.extend([score.label, score.measured, score.limit]);
             let remark = match score.shortfall {
@@ -94,7 +100,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
             };
             row.push(remark.to_owned());
             rows.push(row);
-            if test.counts().failed > 0 {
+            if score.shortfall.is_some() || (index == 0 && test.has_failed()) {
                 // This is the row's index in the table, where a row of titles comes first.
                 failed_rows.push(rows.len());
             }
@@ -147,6 +153,14 @@ fn result(test: &TestResults) -> String {
     }
 
     let counts = test.counts();
+    if counts.passed == counts.total() {
+        match test.relative_validity() {
+            Validity::Invalid => return "FAILED".to_owned(),
+            Validity::Unknown => return "INCOMPLETE".to_owned(),
+            Validity::Valid => {}
+        }
+    }
+
     let outcomes = [
         (counts.passed, "passed"),
         (counts.failed, "FAILED"),
@@ -212,16 +226,32 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
         None => "–".to_owned(),
     };
     Some(Score {
-        label: catalog::label(&metric.name)
-            .unwrap_or_else(|| excerpt(&metric.name, MAX_METRIC_NAME)),
+        label: label(&metric.name),
         measured,
-        limit: metric
-            .limit
-            .map(|limit| format_limit(limit, metric.is_computed))
-            .unwrap_or_default(),
+        limit: metric.limit.map(format_limit).unwrap_or_default(),
         shortfall,
         is_lower_bound,
     })
+}
+
+/// Returns the lines of the limits that refer to the baseline.
+fn relative_scores(changes: &TestChanges) -> impl Iterator<Item = Score> {
+    changes.limits.iter().map(|limit| Score {
+        label: label(&limit.metric),
+        measured: format_mean(changes, &limit.metric),
+        limit: limit.condition.clone(),
+        shortfall: match limit.outcome {
+            LimitOutcome::Met => None,
+            LimitOutcome::Missed => Some(Shortfall::NotMet),
+            LimitOutcome::Undecided => Some(Shortfall::Undecided),
+            LimitOutcome::Unchecked => Some(Shortfall::NotMeasured),
+        },
+        is_lower_bound: false,
+    })
+}
+
+pub(super) fn label(metric: &str) -> String {
+    catalog::label(metric).unwrap_or_else(|| excerpt(metric, MAX_METRIC_NAME))
 }
 
 /// Formats a measured value. Durations are in milliseconds even without a limit, so that the rows
@@ -239,13 +269,9 @@ fn format_value(value: Metric, limit: Option<Limit>) -> String {
     }
 }
 
-/// Formats a limit, such as `< 1,075 ms`. Rounds it only if it `is_computed`.
-fn format_limit(limit: Limit, is_computed: bool) -> String {
+/// Formats a limit, such as `< 1,075 ms`.
+pub(super) fn format_limit(limit: Limit) -> String {
     let value = match limit.operand() {
-        Operand::Plain(number) if is_computed => three_digits(number),
-        Operand::Time(nanos) if is_computed => {
-            format!("{} ms", three_digits(nanos / NANOS_PER_MILLI))
-        }
         Operand::Plain(number) => number.to_string(),
         Operand::Percent(fraction) => exact_fraction(fraction),
         Operand::Time(nanos) if nanos % NANOS_PER_MILLI == 0.0 => {

@@ -1,7 +1,8 @@
 //! Splits the runs of a suite between the jobs of a CI matrix or a Slurm array.
 //!
 //! The runs of all tests are assigned to the shards round-robin, in suite order. This depends
-//! only on the suite, so the shards need no coordination.
+//! only on the suite, so the shards need no coordination. A test with a limit on the mean of its
+//! runs is not split, so that its shard can judge the limit, with or without a merge.
 
 use super::TestCase;
 use crate::shards::Shard;
@@ -23,6 +24,12 @@ impl Stride {
     /// Selects every run.
     pub const ALL: Stride = Stride { first: 0, step: 1 };
 
+    /// Selects no run of a test with a finite number of runs.
+    const NONE: Stride = Stride {
+        first: u64::MAX,
+        step: 1,
+    };
+
     /// Converts an index among the selected runs into an index among all runs.
     pub(super) fn nth(self, index: u64) -> Option<u64> {
         index.checked_mul(self.step)?.checked_add(self.first)
@@ -40,9 +47,14 @@ pub fn select_shard(tests: &mut [TestCase], shard: Shard) {
     // The number of runs that go to other shards before this shard's next run.
     let mut first = shard.index as u64 - 1;
     for test in tests {
-        // A test that is limited only by time counts as a single run.
-        let shift = test.len().unwrap_or(1) % step;
-        test.stride = Stride { first, step };
+        // A test that is not split, or is limited only by time, counts as a single run.
+        let (runs, stride) = match (test.checks_relative_limits(), first) {
+            (true, 0) => (1, Stride::ALL),
+            (true, _) => (1, Stride::NONE),
+            (false, _) => (test.len().unwrap_or(1), Stride { first, step }),
+        };
+        test.stride = stride;
+        let shift = runs % step;
 
         // Compute `first` for the next test: subtract this test's number of runs, modulo the number
         // of shards.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
-use swelkie_checkers::stats;
+use swelkie_checkers::{Validity, stats};
 use swelkie_lab::interval::Confidence;
 use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{percent, short_duration};
@@ -16,7 +16,7 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::aggregate::named_warnings;
-use super::failures::{repeats, write_failures, write_skipped};
+use super::failures::{repeats, write_failures, write_skipped, write_worst_runs};
 use super::scorecard::scorecard;
 use super::seeds::format_seeds_briefly;
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
@@ -83,10 +83,9 @@ pub(super) fn write_seeds(out: &mut SummaryWriter, results: &Results) {
 
 /// Writes a line such as `FAILED: ci: 1 of 3 tests failed, 22 of 63 runs failed (12.3s)`.
 pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
-    let runs = Counts::from_runs(results.runs());
     let verdict = if results.exit_status == ExitStatus::Success {
         out.paint("Passed", GOOD)
-    } else if runs.failed == 0 {
+    } else if !results.tests.iter().any(TestResults::has_failed) {
         out.paint("INCOMPLETE", UNDECIDED)
     } else {
         out.paint("FAILED", BAD)
@@ -134,7 +133,7 @@ fn only_additions_failed(results: &Results) -> bool {
         .count();
     let passed = original
         .iter()
-        .filter(|test| test.runs.iter().all(RunResult::passed))
+        .filter(|test| test.runs.iter().all(RunResult::passed) && !test.has_failed())
         .count();
     passed > 0 && passed == planned && added.iter().any(|test| test.counts().failed > 0)
 }
@@ -144,12 +143,22 @@ pub(super) fn headline(results: &Results) -> String {
     let counts = Counts::from_runs(results.runs());
     let runs = format_run_counts(counts);
     if results.tests.len() <= 1 {
-        return runs;
+        let validity = results.tests.first().map(TestResults::relative_validity);
+        return match validity {
+            Some(Validity::Invalid) if counts.failed == 0 => format!(
+                "a limit that refers to the baseline is not met in {}",
+                counted(counts.total(), "run", "runs")
+            ),
+            _ => runs,
+        };
     }
 
     let tests = format_test_counts(&results.tests);
     let has_one_run_each = results.tests.iter().all(|test| test.counts().total() == 1);
-    if counts.failed > 0 && has_one_run_each {
+    // A test can fail although all its runs have passed, and their number would then mislead.
+    let fails_only_as_test =
+        counts.failed == 0 && results.tests.iter().any(TestResults::has_failed);
+    if fails_only_as_test || (counts.failed > 0 && has_one_run_each) {
         tests
     } else {
         format!("{tests}, {runs}")
@@ -160,10 +169,10 @@ pub(super) fn headline(results: &Results) -> String {
 fn format_test_counts(tests: &[TestResults]) -> String {
     let mut failed = 0;
     let mut incomplete = 0;
-    for counts in tests.iter().map(TestResults::counts) {
-        if counts.failed > 0 {
+    for test in tests {
+        if test.has_failed() {
             failed += 1;
-        } else if counts.skipped > 0 {
+        } else if test.counts().skipped > 0 {
             incomplete += 1;
         }
     }
@@ -208,8 +217,13 @@ pub fn write_suite(out: &mut SummaryWriter, results: &Results) {
 /// Writes the results of a sweep, which also has an estimated failure rate.
 pub fn write_sweep(out: &mut SummaryWriter, results: &Results) {
     write_overview(out, results);
-    for rate in results.tests.iter().filter_map(format_failure_rate) {
-        out.fact("failure rate", &rate);
+    for test in &results.tests {
+        // A rate of 0% would contradict a test that fails only on its mean.
+        if let Some(rate) = format_failure_rate(test)
+            && (test.first_failure().is_some() || !test.has_failed())
+        {
+            out.fact("failure rate", &rate);
+        }
     }
     write_details(out, results);
 }
@@ -217,7 +231,7 @@ pub fn write_sweep(out: &mut SummaryWriter, results: &Results) {
 /// Writes the verdict, the scorecard if it has anything to add, and the changes since the baseline.
 fn write_overview(out: &mut SummaryWriter, results: &Results) {
     write_verdict(out, results);
-    let scorecard = scorecard(results);
+    let scorecard = scorecard(results, false);
     if let Some(scorecard) = &scorecard {
         scorecard.write(out);
     }
@@ -246,6 +260,7 @@ fn write_details(out: &mut SummaryWriter, results: &Results) {
     for (index, test) in results.tests.iter().enumerate() {
         let earlier = &results.tests[..index];
         write_failures(out, test, earlier);
+        write_worst_runs(out, test);
 
         let is_repeated_addition =
             test.test.added.is_some() && earlier.iter().any(|other| repeats(test, other));

@@ -466,7 +466,7 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
 
     let runs = run_suite(&tests, &limits(2), &mut ());
     let mut out = SummaryWriter::new(false);
-    let table = scorecard::scorecard(&results(&tests, &runs)).unwrap();
+    let table = scorecard::scorecard(&results(&tests, &runs), false).unwrap();
     table.write(&mut out);
     insta::assert_snapshot!(out.into_text());
 }

@@ -28,8 +28,6 @@ pub(crate) struct TrackedMetric {
     pub name: String,
     /// The condition that the test sets. Without one, higher values are worse.
     pub limit: Option<Limit>,
-    /// `true` if the limit was computed from a baseline, and not written by the user.
-    pub is_computed: bool,
 }
 
 impl TrackedMetric {
@@ -37,7 +35,6 @@ impl TrackedMetric {
         TrackedMetric {
             name: name.into(),
             limit,
-            is_computed: false,
         }
     }
 
@@ -79,12 +76,9 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     }
 
     for assertion in spec.assertions() {
-        // A limit that refers to a baseline differs between runs, so the test has none to show.
+        // A limit that refers to a baseline applies to the mean, and not to the worst run.
         if let Some(limit) = assertion.limit() {
-            tracked.push(TrackedMetric {
-                is_computed: assertion.is_relative(),
-                ..TrackedMetric::new(assertion.name(), Some(limit))
-            });
+            tracked.push(TrackedMetric::new(assertion.name(), Some(limit)));
         }
     }
 

@@ -3,38 +3,27 @@
 use itertools::Itertools as _;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::catalog::{Direction, MetricKind, Source, describe};
-use swelkie_checkers::{Metric, TimeRange, Validity};
-use swelkie_store::baseline::{Changes, FigureChange, TestChanges, Trend, Unit, VerdictChange};
-use swelkie_store::report::Report;
+use swelkie_checkers::{Metric, TimeRange};
+use swelkie_store::baseline::{
+    Changes, FigureChange, LimitOutcome, TestChanges, Trend, Unit, VerdictChange,
+};
 
-use super::{TestBaseline, relative_limits};
+use super::{TestBaseline, limits, relative_limits};
+use crate::suite::TestCase;
 use crate::suite::figures::{RunFigures, shown_metrics};
 use crate::suite::judge::{self, Occasion, Sample};
-use crate::suite::{RunSummary, TestCase, TestResults};
 
-/// Compares `tests` with their baseline. Returns `None` if the command has none.
-pub(in crate::suite) fn compare(tests: &[TestResults]) -> Option<Changes> {
-    let changes = tests.iter().filter_map(|results| {
-        let completed = results.runs.iter().filter_map(RunFigures::of_run);
-        compare_test(results.test, completed.collect())
-    });
-    let tests: Vec<TestChanges> = changes.collect();
-    (!tests.is_empty()).then_some(Changes { tests })
+/// Combines the changes of some `tests`, which have the same baseline as `test`.
+pub(in crate::suite) fn summarize(test: &TestCase, tests: Vec<TestChanges>) -> Changes {
+    let source = test.baseline_source.clone();
+    Changes { source, tests }
 }
 
-/// Compares the `report` of the only run of `test` with its baseline, if the test has one.
-#[must_use]
-pub fn compare_run(test: &TestCase, report: &Report) -> Option<Changes> {
-    if report.exit_status.is_interrupted() {
-        return None;
-    }
-    let summary = RunSummary::new(report.clone(), test, false);
-    let run = RunFigures::of_summary(report.spec.seed().0, 1, &summary);
-    let tests = vec![compare_test(test, vec![run])?];
-    Some(Changes { tests })
-}
-
-fn compare_test(test: &TestCase, runs: Vec<RunFigures>) -> Option<TestChanges> {
+/// Compares the completed `runs` of `test` with its baseline. Returns `None` if it has none.
+pub(in crate::suite) fn compare_test(
+    test: &TestCase,
+    runs: Vec<RunFigures>,
+) -> Option<TestChanges> {
     let mut changes = TestChanges {
         name: test.name.clone(),
         workload: test.spec.workload().to_owned(),
@@ -55,6 +44,7 @@ fn compare_test(test: &TestCase, runs: Vec<RunFigures>) -> Option<TestChanges> {
         }
     };
 
+    let is_complete = test.len() == Some(runs.len() as u64);
     let mut old_runs = Vec::new();
     let mut new_runs = Vec::new();
     for new in runs {
@@ -89,6 +79,13 @@ fn compare_test(test: &TestCase, runs: Vec<RunFigures>) -> Option<TestChanges> {
         changes.fewer_operations = Some([old.served_per_run(), new.served_per_run()]);
     }
 
+    for limit in test.spec.assertions() {
+        if let Some(margin) = limit.margin() {
+            let check = limits::check(limit.name(), margin, [&old, &new], is_complete);
+            changes.limits.push(check);
+        }
+    }
+
     // A test that Swelkie has added to a challenge has an unusual load, so its figures say little
     // about the node. Show only those that the user has asked about.
     let names = match test.added {
@@ -98,8 +95,15 @@ fn compare_test(test: &TestCase, runs: Vec<RunFigures>) -> Option<TestChanges> {
         None => shown_metrics(&test.spec),
     };
     for name in names.iter().unique() {
-        let figure = compare_figure(name, test, [&old, &new], changes.has_other_recovery);
-        changes.figures.extend(figure);
+        let Some(mut figure) = compare_figure(name, test, [&old, &new], changes.has_other_recovery)
+        else {
+            continue;
+        };
+        figure.missed_limit = changes
+            .limits
+            .iter()
+            .any(|limit| limit.metric == *name && limit.outcome == LimitOutcome::Missed);
+        changes.figures.push(figure);
     }
     Some(changes)
 }
@@ -128,17 +132,6 @@ fn compare_figure(
         judge::trend(name, better(name, test), [old, new], Occasion::Different)
     };
 
-    let limits = relative_limits(&test.spec).filter(|limit| limit.name() == name);
-    let missed_limit = limits.cloned().any(|mut limit| {
-        old.runs.iter().zip(&new.runs).any(|(old, new)| {
-            let Some(figure) = old.figures.get(name) else {
-                return false;
-            };
-            limit.set_baseline(figure);
-            matches!(limit.evaluate(&new.figures), Err((Validity::Invalid, _)))
-        })
-    });
-
     Some(FigureChange {
         metric: name.to_owned(),
         unit: unit(name),
@@ -148,7 +141,7 @@ fn compare_figure(
         current_range: current.and_then(bounds),
         trend,
         is_cut_short: depends_on_recovery && describe(name).source == Source::Traffic,
-        missed_limit,
+        missed_limit: false,
     })
 }
 

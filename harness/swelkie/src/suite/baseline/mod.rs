@@ -1,9 +1,9 @@
 //! Compares results with earlier ones, the *baseline*.
 //!
 //! ```text
-//!   --json output ─┐                  ┌─► seeds, and the limits of each run ─► run ─┐
-//!   stored results ┴─► read ─► pair ──┤                                             ├─► changes
-//!                                     └─► TestCase::baseline ───────────────────────┘
+//!   a saved file ───┐                  ┌─► seeds ─► run ─────┐
+//!   stored results ─┴─► read ─► pair ──┤                     ├─► changes, limits ─► records
+//!                                      └─► TestCase::baseline┘
 //! ```
 //!
 //! Each test carries its own part of the baseline. A shard therefore records that part with the
@@ -12,25 +12,28 @@
 mod changes;
 mod conditions;
 mod identity;
+mod limits;
 mod read;
+mod records;
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::assertion::Assertion;
 use swelkie_protocol::Seed;
 use swelkie_protocol::text::short;
-use swelkie_spec::{Keep, Key, RunSpec, UsageError};
+use swelkie_spec::{Keep, RunSpec};
 
 use self::conditions::Conditions;
 use super::figures::RunFigures;
 use super::{Seeds, TestCase, format_seeds};
-use crate::plan::{Plan, catalog};
 
-pub(super) use changes::compare;
-pub use changes::compare_run;
+pub(super) use changes::{compare_test, summarize};
 pub use identity::TestId;
+pub use limits::{has_relative_limits, remove_relative_limits, verify_relative_limits};
+pub(super) use limits::{relative_limits, unchecked_limits};
 pub use read::{ReadBaselineError, embed_input_files};
+pub use records::judge_only_run;
+pub(super) use records::{discard_records, exit_status, is_worst, settle_records};
 
 /// The results of an earlier command. They serialize as a subset of the JSON of a suite.
 #[derive(Debug, Serialize, Deserialize)]
@@ -40,6 +43,9 @@ pub struct Baseline {
     #[serde(default)]
     partial: bool,
     tests: Vec<EarlierTest>,
+    /// The path from which the baseline was read.
+    #[serde(skip)]
+    source: String,
 }
 
 /// A test of a [`Baseline`].
@@ -136,8 +142,6 @@ enum Mismatch {
          help: the limits and --recovery-fixed choose that kind; with the same ones, {REMAKE}"
     )]
     Recovery(String),
-    #[error(transparent)]
-    Plan(#[from] UsageError),
 }
 
 impl Mismatch {
@@ -168,10 +172,10 @@ impl Baseline {
             for (test, distance) in tests.iter_mut().zip(&distances) {
                 // One run covers only a part of a suite, so it cannot show that a test is new.
                 let is_meant = Some(distance) == nearest;
-                if !is_meant && relative_limits(&test.spec).next().is_some() {
+                if !is_meant && has_relative_limits(&test.spec) {
                     return Err(Mismatch::LeftOut.of(test));
                 }
-                pair(test, is_meant.then_some(earlier))?;
+                self.pair(test, is_meant.then_some(earlier))?;
             }
             return Ok(());
         }
@@ -188,7 +192,7 @@ impl Baseline {
 
             // A new test runs without its limits, so rule out that it only looks new.
             let index = test.id.as_ref().and_then(find);
-            if index.is_none() && relative_limits(&test.spec).next().is_some() {
+            if index.is_none() && has_relative_limits(&test.spec) {
                 if let Some(vanished) = vanished {
                     return Err(Mismatch::Renamed(self.tests[vanished].name.clone()).of(test));
                 }
@@ -196,7 +200,7 @@ impl Baseline {
                     return Err(Mismatch::LeftOut.of(test));
                 }
             }
-            pair(test, index.map(|index| &self.tests[index]))?;
+            self.pair(test, index.map(|index| &self.tests[index]))?;
         }
         Ok(())
     }
@@ -215,7 +219,7 @@ impl Baseline {
                 has_other_program,
             )
         });
-        pair(test, nearest)
+        self.pair(test, nearest)
     }
 
     /// Returns a seed of the baseline. New tests start from it, so that all shards agree on theirs.
@@ -224,15 +228,20 @@ impl Baseline {
         let mut runs = self.tests.iter().flat_map(|test| &test.runs);
         runs.next().map_or(0, |run| run.seed)
     }
-}
 
-/// Pairs `test` with `earlier`, or marks it as new if there is none.
-fn pair(test: &mut TestCase, earlier: Option<&EarlierTest>) -> Result<(), MismatchError> {
-    let Some(earlier) = earlier else {
-        test.baseline = Some(TestBaseline::New);
-        return Ok(());
-    };
-    earlier.pair(test).map_err(|reason| reason.of(test))
+    /// Pairs `test` with `earlier`, or marks it as new if there is none.
+    fn pair(
+        &self,
+        test: &mut TestCase,
+        earlier: Option<&EarlierTest>,
+    ) -> Result<(), MismatchError> {
+        test.baseline_source = Some(self.source.clone());
+        let Some(earlier) = earlier else {
+            test.baseline = Some(TestBaseline::New);
+            return Ok(());
+        };
+        earlier.pair(test).map_err(|reason| reason.of(test))
+    }
 }
 
 impl EarlierTest {
@@ -286,8 +295,7 @@ impl EarlierTest {
             runs: self.runs.clone(),
             has_other_recovery: conditions.has_other_recovery,
         });
-        // Plan the first run with its limits, which may conflict with other options.
-        Plan::with_harness(&test.spec_with_seed(test.spec.seed().0), &test.harness)?;
+        test.harness.postpones_discard = has_relative_limits(&test.spec);
         Ok(())
     }
 
@@ -321,57 +329,4 @@ impl EarlierTest {
         }
         Ok(())
     }
-}
-
-impl TestBaseline {
-    /// Turns the limits of `spec` that refer to the baseline into limits for the run with its seed.
-    /// Removes them if there is nothing to compare with.
-    pub fn resolve_limits(&self, spec: &mut RunSpec) {
-        if relative_limits(spec).next().is_none() {
-            return;
-        }
-        let earlier = match self {
-            TestBaseline::Earlier { runs, .. } => RunFigures::find(runs, spec.seed().0, 1),
-            TestBaseline::First | TestBaseline::New => None,
-        };
-
-        spec.make_recovery_explicit();
-        let limits = spec.assert.get_or_insert_default();
-        if !matches!(self, TestBaseline::Earlier { .. }) {
-            limits.retain(|limit| !limit.needs_baseline());
-        }
-        for limit in limits.iter_mut().filter(|limit| limit.needs_baseline()) {
-            // Pairing has ruled out a missing figure. Planning would reject such a limit.
-            if let Some(figure) = earlier.and_then(|run| run.figures.get(limit.name())) {
-                limit.set_baseline(figure);
-            }
-        }
-        spec.assert.take_if(|limits| limits.is_empty());
-    }
-}
-
-/// Iterates over the limits of `spec` that need a baseline.
-pub(super) fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = &Assertion> {
-    let limits = spec.assertions().iter();
-    limits.filter(|limit| limit.needs_baseline())
-}
-
-/// Returns a warning if `test` is new, and has therefore run without some of its limits.
-pub(super) fn unchecked_limits(test: &TestCase) -> Option<&'static str> {
-    let is_new = matches!(test.baseline, Some(TestBaseline::New));
-    (is_new && relative_limits(&test.spec).next().is_some())
-        .then_some("the baseline lacks this test, so the limits that refer to it were not checked")
-}
-
-/// Checks the metrics and the units of the limits of `spec` that refer to a baseline.
-///
-/// # Errors
-/// Returns an error if a metric is unknown, or a margin has the wrong unit.
-pub fn verify_relative_limits(spec: &RunSpec) -> Result<(), UsageError> {
-    for limit in relative_limits(spec) {
-        limit
-            .verify_metric(&catalog(spec)?)
-            .map_err(|error| UsageError::invalid(Key::Assert, error))?;
-    }
-    Ok(())
 }

@@ -9,6 +9,7 @@ use serde::de::IgnoredAny;
 use swelkie_report::summary::safe;
 use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
 use swelkie_store::archive::{self, Archive};
+use swelkie_store::paths::relative_to_current_dir;
 use swelkie_store::regular_file;
 use swelkie_store::report::{ParseError, Report};
 
@@ -109,6 +110,7 @@ impl Baseline {
             version: VERSION,
             partial: results.is_partial(),
             tests: tests.collect(),
+            source: String::new(),
         };
         regular_file::write(&directory.join(SUITE_FILE), serde_json::to_vec(&baseline)?)
     }
@@ -125,6 +127,14 @@ fn read(path: &Path) -> Result<Baseline, Reason> {
     } else {
         return Err(Reason::OtherDirectory);
     };
+
+    // A link such as `store/latest` will soon point elsewhere, so name its target.
+    let source = if path.is_dir() && path.is_symlink() {
+        path.canonicalize()?
+    } else {
+        path.to_owned()
+    };
+    baseline.source = relative_to_current_dir(&source).display().to_string();
 
     for test in &mut baseline.tests {
         test.runs.retain(|run| run.validity.is_some());
@@ -197,6 +207,7 @@ fn from_report(report: &Report, mut spec: RunSpec) -> Result<Baseline, Reason> {
         version: VERSION,
         partial: false,
         tests: vec![test],
+        source: String::new(),
     })
 }
 

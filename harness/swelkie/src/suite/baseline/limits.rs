@@ -1,0 +1,131 @@
+//! Judges the limits that refer to a baseline.
+//!
+//! A harmless change can move the figure of a single seed a long way, so such a limit applies to
+//! the mean over a test's seeds. No run knows it, and only the test as a whole can miss it.
+
+use swelkie_checkers::assertion::{Assertion, Margin};
+use swelkie_checkers::{Metric, Validity};
+use swelkie_spec::{Key, RunSpec, UsageError};
+use swelkie_store::baseline::{LimitCheck, LimitOutcome};
+
+use super::TestBaseline;
+use crate::plan::{catalog, check_measurable};
+use crate::suite::TestCase;
+use crate::suite::judge::Sample;
+use crate::suite::judge::chance::{Pair, first_is_lower};
+
+/// Iterates over the limits of `spec` that need a baseline.
+pub(in crate::suite) fn relative_limits(spec: &RunSpec) -> impl Iterator<Item = &Assertion> {
+    let limits = spec.assertions().iter();
+    limits.filter(|limit| limit.margin().is_some())
+}
+
+/// Returns `true` if `spec` has a limit that needs a baseline.
+#[must_use]
+pub fn has_relative_limits(spec: &RunSpec) -> bool {
+    relative_limits(spec).next().is_some()
+}
+
+/// Removes the limits that need a baseline from `spec`, but keeps the recovery that they imply.
+pub fn remove_relative_limits(spec: &mut RunSpec) {
+    if !has_relative_limits(spec) {
+        return;
+    }
+    spec.make_recovery_explicit();
+
+    let mut limits = spec.assertions().to_vec();
+    limits.retain(|limit| limit.margin().is_none());
+    spec.assert = (!limits.is_empty()).then_some(limits);
+}
+
+/// Checks the metrics and the units of the limits of `spec` that need a baseline.
+///
+/// # Errors
+/// Returns an error if a metric is unknown, cannot be measured, or has a margin with the wrong unit.
+pub fn verify_relative_limits(spec: &RunSpec) -> Result<(), UsageError> {
+    for limit in relative_limits(spec) {
+        limit
+            .verify_metric(&catalog(spec)?)
+            .map_err(|error| UsageError::invalid(Key::Assert, error))?;
+        check_measurable(spec, limit)?;
+    }
+    Ok(())
+}
+
+impl TestCase {
+    /// Returns `true` if the test has a baseline, and limits that are judged against it.
+    pub(in crate::suite) fn checks_relative_limits(&self) -> bool {
+        matches!(self.baseline, Some(TestBaseline::Earlier { .. }))
+            && has_relative_limits(&self.spec)
+    }
+}
+
+/// Returns a warning if `test` is new, and has therefore run without some of its limits.
+pub(in crate::suite) fn unchecked_limits(test: &TestCase) -> Option<&'static str> {
+    let is_new = matches!(test.baseline, Some(TestBaseline::New));
+    (is_new && has_relative_limits(&test.spec))
+        .then_some("the baseline lacks this test, so the limits that refer to it were not checked")
+}
+
+/// Judges the limit with this `margin` on the metric `name`. The two samples have the same seeds
+/// in the same order. `is_complete` is `true` if they have all seeds of the test.
+pub(super) fn check(
+    name: &str,
+    margin: &Margin,
+    [old, new]: [&Sample; 2],
+    is_complete: bool,
+) -> LimitCheck {
+    let mut check = LimitCheck {
+        metric: name.to_owned(),
+        condition: margin.to_string(),
+        outcome: LimitOutcome::Unchecked,
+        could_be_chance: false,
+        worst_seed: None,
+    };
+    if !is_complete {
+        return check;
+    }
+
+    // Pair each run's bound with its figure. Take the lower ends, because they always exist.
+    let lower_end = |figure: Metric| figure.ends()[0];
+    let mut pairs = Vec::new();
+    for (old_run, new_run) in old.runs.iter().zip(&new.runs) {
+        let (Some(baseline), Some(current)) =
+            (old_run.figures.get(name), new_run.figures.get(name))
+        else {
+            check.worst_seed = Some(new_run.seed);
+            return check;
+        };
+        pairs.push(Pair {
+            first: margin.bounds(baseline)[0],
+            second: lower_end(current),
+            is_noisy: new_run.is_noisy,
+        });
+    }
+    let (Some(baseline), Some(current)) = (old.mean(name), new.mean(name)) else {
+        return check;
+    };
+
+    check.outcome = match margin.judge(baseline, current) {
+        Validity::Invalid => LimitOutcome::Missed,
+        // Nodes that fail, for example by losing values, can look cheap and fast.
+        _ if !new.is_sound => LimitOutcome::Unchecked,
+        Validity::Unknown => LimitOutcome::Undecided,
+        Validity::Valid => {
+            check.outcome = LimitOutcome::Met;
+            return check;
+        }
+    };
+
+    // Turn the pairs so that the second figure is the higher one in a run that breaks the limit.
+    if lower_end(current) < margin.bounds(baseline)[0] {
+        for pair in &mut pairs {
+            std::mem::swap(&mut pair.first, &mut pair.second);
+        }
+    }
+    let excesses = pairs.iter().map(|pair| pair.second - pair.first);
+    let worst = excesses.zip(&new.runs).max_by(|a, b| a.0.total_cmp(&b.0));
+    check.worst_seed = worst.map(|(_, run)| run.seed);
+    check.could_be_chance = check.outcome == LimitOutcome::Missed && !first_is_lower(&pairs);
+    check
+}
