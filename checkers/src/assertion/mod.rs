@@ -71,7 +71,7 @@ enum Reason {
     #[error(
         "this limit needs a baseline\n\
          help: pass --baseline baseline.json to `swelkie test` or `swelkie suite`\n\
-         help: to make that file, pass --baseline none --json > baseline.json"
+         help: to make that file, pass --save-baseline baseline.json"
     )]
     NoBaseline,
     #[error(

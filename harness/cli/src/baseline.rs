@@ -1,25 +1,69 @@
-//! The flag `--baseline` of `swelkie test` and `swelkie suite`.
+//! The flags `--baseline` and `--save-baseline`.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::Args;
 use swelkie::internal::Plan;
-use swelkie::suite::{self, Baseline, OpenSeeds, Seeds, TestBaseline, TestCase};
+use swelkie::suite::{self, Baseline, OpenSeeds, Seeds, TestBaseline, TestCase, Unfit};
 use swelkie::{Harness, RunSpec, UsageError};
+use swelkie_report::shell::quote;
+use swelkie_store::output::{OutputFile, OutputKind};
 
-use crate::arguments::TestArguments;
+use crate::arguments::{RunnerArguments, TestArguments};
 use crate::error::usage_error;
 use crate::flags::OUTPUT;
-use crate::{runner, terminal};
+use crate::{output, runner, terminal};
 
-/// The flag `--baseline`.
+/// The flags `--baseline` and `--save-baseline`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct BaselineFlag {
-    /// Compare with an earlier result: a file that --json wrote, or the directory of a run or a
-    /// suite. To make the first baseline of a test whose limits refer to one, pass none
+pub(crate) struct BaselineFlags {
+    /// Compare with an earlier result: a file that --save-baseline wrote, or the directory of a run
+    /// or a suite. To skip the limits that refer to a baseline, pass none
     #[arg(long, value_name = "PATH", help_heading = OUTPUT, hide_short_help = true)]
     baseline: Option<PathBuf>,
+    #[command(flatten)]
+    pub save: SaveFlag,
+}
+
+/// The flag `--save-baseline`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SaveFlag {
+    /// Save the figures in this file, which you can commit and later pass to --baseline
+    #[arg(long, value_name = "FILE", help_heading = OUTPUT, hide_short_help = true)]
+    save_baseline: Option<PathBuf>,
+}
+
+impl SaveFlag {
+    /// Checks the file. Call this before the work starts.
+    pub(crate) fn open(&self) -> Result<Option<OutputFile>> {
+        let path = self.save_baseline.as_deref();
+        path.map(|path| output::named("--save-baseline", path, OutputKind::Baseline))
+            .transpose()
+    }
+}
+
+/// Writes `baseline` to `file`, or says why the file stays as it is.
+pub(crate) fn save(
+    file: &OutputFile,
+    baseline: Result<Baseline, Unfit>,
+    arguments: &RunnerArguments,
+) -> Result<()> {
+    let path = quote(file.path());
+    match baseline {
+        _ if arguments.shard.is_some() => terminal::note(&format!(
+            "{path} was not written, because this is one shard; pass --save-baseline to `merge`"
+        )),
+        Err(reason) => terminal::note(&format!("{path} was not written, because {reason}")),
+        Ok(baseline) => {
+            let json = serde_json::to_string_pretty(&baseline)?;
+            file.write(json + "\n").map_err(usage_error)?;
+            if !arguments.quiet {
+                terminal::note(&format!("saved the baseline in {path}"));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// What the user has asked to compare with.
@@ -27,16 +71,17 @@ pub(crate) enum Reference {
     /// No `--baseline`. A limit that refers to a baseline is then an error, so that a forgotten flag
     /// cannot make a test pass.
     Absent,
-    /// `--baseline none`, which leaves such limits out.
+    /// `--baseline none`, or `--save-baseline` alone, which leaves such limits out.
     First,
     /// The results that `--baseline` names.
     Earlier(Baseline),
 }
 
-impl BaselineFlag {
+impl BaselineFlags {
     /// Reads the baseline.
     pub(crate) fn read(&self) -> Result<Reference> {
         Ok(match &self.baseline {
+            None if self.save.save_baseline.is_some() => Reference::First,
             None => Reference::Absent,
             Some(path) if path == Path::new("none") => {
                 terminal::note(

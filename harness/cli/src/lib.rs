@@ -153,7 +153,7 @@ enum Command {
         #[command(flatten)]
         test: Box<TestArguments>,
         #[command(flatten)]
-        baseline: baseline::BaselineFlag,
+        baseline: baseline::BaselineFlags,
     },
     /// Run the tests of a Gossip Glomers challenge, or those in a suite file
     #[command(after_help = suite::EXAMPLES)]

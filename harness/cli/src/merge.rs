@@ -7,9 +7,11 @@ use clap::Args;
 use swelkie::shards::{self, HuntShard, Merge, Merged, SuiteShard};
 use swelkie::suite::{self, Ranking, Results, SuiteKind};
 use swelkie::{ExitStatus, Harness};
+use swelkie_store::output::OutputFile;
 
 use crate::arguments::{CiRule, RunnerArguments, default_store};
-use crate::error::usage_error;
+use crate::baseline::SaveFlag;
+use crate::error::{bail_usage, usage_error};
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite};
 use crate::{hunt, lab};
@@ -53,6 +55,8 @@ pub(crate) struct MergeArguments {
         hide_possible_values = true
     )]
     ci: CiRule,
+    #[command(flatten)]
+    save: SaveFlag,
 }
 
 /// Merges the shards and reports the results. Returns the exit status.
@@ -72,8 +76,19 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
 
     Reporter::run(&output, "merge", |reporter| {
         let merged = shards::merge(paths, harness).map_err(usage_error)?;
+        let baseline_file = arguments.save.open()?;
+        let has_tests = matches!(
+            &merged,
+            Merged::Suite(merge) if !matches!(merge.results.kind, SuiteKind::Comparison(..))
+        );
+        if baseline_file.is_some() && !has_tests {
+            bail_usage!("--save-baseline needs the shards of `swelkie test` or `swelkie suite`");
+        }
+
         match merged {
-            Merged::Suite(merge) => report_suite(&merge, store, &output, harness, reporter),
+            Merged::Suite(merge) => {
+                report_suite(&merge, store, baseline_file, &output, harness, reporter)
+            }
             Merged::Hunt(merge) => report_hunt(*merge, store, &output, harness, reporter),
             Merged::Experiments(merges) => lab::report_merges(merges, store, &output, reporter),
         }
@@ -83,6 +98,7 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
 fn report_suite(
     merge: &Merge<SuiteShard>,
     store: &Path,
+    baseline_file: Option<OutputFile>,
     output: &RunnerArguments,
     harness: &Harness,
     reporter: &mut Reporter,
@@ -104,6 +120,7 @@ fn report_suite(
     };
 
     results.set_shard_problems(&merge.problems);
+    runner.baseline_file = baseline_file;
     runner.report_skipped = *kind != SuiteKind::Sweep;
     runner.publish(&results, Some(store), write)?;
     runner.finish(&results)

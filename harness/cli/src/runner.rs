@@ -25,6 +25,7 @@ use swelkie_report::page::Page;
 use swelkie_report::render::REPORT;
 use swelkie_report::summary::baseline::overview;
 use swelkie_report::summary::{SummaryWriter, safe};
+use swelkie_store::output::OutputFile;
 use swelkie_store::report::SuiteTest;
 use swelkie_store::store;
 
@@ -34,7 +35,7 @@ use crate::plan::format_plan;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::signals::{self, Signals};
-use crate::{environment, print, shrink, terminal};
+use crate::{baseline, environment, print, shrink, terminal};
 
 /// The tests that a command runs.
 pub(crate) struct Suite {
@@ -190,6 +191,8 @@ pub(crate) struct Runner<'a> {
     pub keep_reports: bool,
     /// `true` to include skipped runs in CI reports.
     pub report_skipped: bool,
+    /// The file of `--save-baseline`.
+    pub baseline_file: Option<OutputFile>,
 }
 
 impl<'a> Runner<'a> {
@@ -212,6 +215,7 @@ impl<'a> Runner<'a> {
             fail_fast: false,
             keep_reports: false,
             report_skipped: true,
+            baseline_file: None,
         })
     }
 
@@ -389,6 +393,9 @@ impl<'a> Runner<'a> {
                 warn_about_page(slot.store, &error);
             }
             slot.save(|store| suite::page(results, store));
+        }
+        if let Some(file) = &self.baseline_file {
+            baseline::save(file, Baseline::of_results(results), self.arguments)?;
         }
         Ok(())
     }

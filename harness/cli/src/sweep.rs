@@ -6,7 +6,7 @@ use swelkie::suite::{self, RunResult, Seeds, SuiteKind};
 use swelkie::{ExitStatus, Harness, Keep, RunSpec};
 
 use crate::arguments::TestArguments;
-use crate::baseline::Reference;
+use crate::baseline::{Reference, SaveFlag};
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite};
@@ -18,6 +18,7 @@ pub(crate) fn run(
     spec: &RunSpec,
     seeds: Seeds,
     reference: &Reference,
+    save: &SaveFlag,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
@@ -50,6 +51,7 @@ pub(crate) fn run(
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     runner.fail_fast = arguments.test_count.is_some_and(|count| count > 1);
     runner.report_skipped = false;
+    runner.baseline_file = save.open()?;
     runner.keep_reports = harness.maelstrom_files;
     let runs = runner.run(SuiteKind::Sweep, progress)?;
 

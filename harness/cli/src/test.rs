@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use swelkie::internal::{Plan, is_maelstrom_alias, maelstrom_switches, postpone_html};
-use swelkie::suite::{self, Seeds, TestCase};
+use swelkie::suite::{self, Baseline, Seeds, TestCase};
 use swelkie::{ExitStatus, Harness, Report, RunSpec, Seed};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
@@ -14,7 +14,7 @@ use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::store::{self, Store};
 
 use crate::arguments::TestArguments;
-use crate::baseline::{BaselineFlag, Reference};
+use crate::baseline::{self, BaselineFlags, Reference, SaveFlag};
 use crate::error::{error_message, exit_status};
 use crate::plan::format_plan;
 use crate::progress::RunProgress;
@@ -34,17 +34,24 @@ Exit status: 0 valid, 1 invalid, 2 unknown, 254 usage error, 255 internal error,
 /// Executes a single run or a sweep. Returns the exit status.
 pub(crate) fn run(
     arguments: &TestArguments,
-    baseline: &BaselineFlag,
+    baseline: &BaselineFlags,
     harness: &Harness,
 ) -> Result<ExitStatus> {
     Reporter::run(&arguments.runner, name(&arguments.flags.spec), |reporter| {
-        run_and_report(arguments, &baseline.read()?, harness, reporter)
+        run_and_report(
+            arguments,
+            &baseline.read()?,
+            &baseline.save,
+            harness,
+            reporter,
+        )
     })
 }
 
 fn run_and_report(
     arguments: &TestArguments,
     reference: &Reference,
+    save: &SaveFlag,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
@@ -72,7 +79,7 @@ fn run_and_report(
         }
     }
 
-    let result = run_with_seeds(arguments, &spec, reference, &harness, reporter);
+    let result = run_with_seeds(arguments, &spec, reference, save, &harness, reporter);
     if result.is_ok() {
         crate::stale::warn_if_outdated([&spec]);
     }
@@ -87,11 +94,12 @@ fn run_with_seeds(
     arguments: &TestArguments,
     spec: &RunSpec,
     reference: &Reference,
+    save: &SaveFlag,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     if let Some(seeds) = arguments.sweep_seeds(spec.seed().0, 1) {
-        return sweep::run(arguments, spec, seeds, reference, harness, reporter);
+        return sweep::run(arguments, spec, seeds, reference, save, harness, reporter);
     }
 
     let mut test = TestCase {
@@ -108,11 +116,13 @@ fn run_with_seeds(
     }
 
     if test.len() != Some(1) {
-        sweep::run(arguments, spec, test.seeds, reference, harness, reporter)
+        sweep::run(
+            arguments, spec, test.seeds, reference, save, harness, reporter,
+        )
     } else if arguments.runner.dry_run {
         dry_run(&test.spec_with_seed(test.spec.seed().0), harness)
     } else {
-        run_once(arguments, &test, harness, reporter)
+        run_once(arguments, &test, save, harness, reporter)
     }
 }
 
@@ -186,9 +196,11 @@ fn dry_run(spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
 fn run_once(
     arguments: &TestArguments,
     test: &TestCase,
+    save: &SaveFlag,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
+    let baseline_file = save.open()?;
     let spec = &test.spec_with_seed(test.spec.seed().0);
     let name = name(spec);
     let mut report = match execute(spec, &test.harness, arguments.runner.quiet) {
@@ -233,6 +245,9 @@ fn run_once(
     announce_results_file(directory.as_deref(), arguments, harness)?;
     reporter.finish(status);
     signals::render_postponed();
+    if let (Some(file), Some(report)) = (&baseline_file, case.report()) {
+        baseline::save(file, Baseline::of_run(test, report), &arguments.runner)?;
+    }
 
     match directory {
         Some(directory) if should_shrink => {

@@ -312,15 +312,17 @@ impl FailedRun<'_> {
     }
 }
 
-/// Renders the section about the `changes` since a baseline, or nothing if there is no baseline.
+/// Renders the table of the `changes` since a baseline, or nothing if no figure was compared.
 pub(crate) fn baseline_section(changes: Option<&Changes>) -> Markup {
     let Some(changes) = changes else {
         return html! {};
     };
     let table = baseline::overview(changes);
+    if table.rows.is_empty() {
+        return html! {};
+    }
     let is_number = |column: usize| column >= table.text_columns;
     let content = html! {
-        @for sentence in &table.sentences { p { (sentence) } }
         @if let Some((titles, rows)) = table.rows.split_first() {
             div.scroll.tall { table {
                 thead { tr {

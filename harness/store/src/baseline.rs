@@ -13,6 +13,15 @@ pub struct Changes {
     pub tests: Vec<TestChanges>,
 }
 
+impl Changes {
+    /// Returns `true` if every limit that refers to the baseline is met.
+    #[must_use]
+    pub fn meets_limits(&self) -> bool {
+        let mut tests = self.tests.iter();
+        tests.all(|test| test.validity() == Validity::Valid)
+    }
+}
+
 /// The comparison of one test with the baseline.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TestChanges {
@@ -34,6 +43,9 @@ pub struct TestChanges {
     /// The operations that succeeded in a run of the baseline and now, if they are clearly fewer now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fewer_operations: Option<[f64; 2]>,
+    /// The kinds of anomaly in the runs that failed, apart from missed limits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub anomalies: Vec<String>,
     /// The runs whose verdict has changed.
     pub verdicts: Vec<VerdictChange>,
     /// The compared metrics.

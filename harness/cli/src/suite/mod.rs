@@ -14,7 +14,7 @@ use clap::Args;
 
 use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
-use super::baseline::BaselineFlag;
+use super::baseline::BaselineFlags;
 use super::flags::{TestFlags, list_only};
 use super::progress::SuiteProgress;
 use super::reporter::Reporter;
@@ -91,7 +91,7 @@ pub(crate) struct SuiteArguments {
     #[command(flatten)]
     runner: RunnerArguments,
     #[command(flatten)]
-    baseline: BaselineFlag,
+    baseline: BaselineFlags,
 }
 
 /// Runs a suite. Returns the exit status.
@@ -113,6 +113,7 @@ fn run_and_report(
     }
 
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
+    runner.baseline_file = arguments.baseline.save.open()?;
     runner.fail_fast = arguments.fail_fast;
     let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.runner.quiet);
     let runs = runner.run(SuiteKind::Suite, progress)?;

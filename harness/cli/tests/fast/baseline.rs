@@ -1,6 +1,7 @@
 //! Command-line tests of `--baseline`, and of limits that refer to a baseline.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use serde_json::Value;
@@ -43,7 +44,7 @@ impl Project {
     /// Creates a project in which `base.json` is the baseline of `ci.toml`.
     fn with_baseline() -> Project {
         let project = Project::new();
-        project.save("suite ci.toml --baseline none --seed 7");
+        project.run(0, "suite ci.toml --seed 7 --save-baseline base.json");
         project
     }
 
@@ -337,7 +338,7 @@ fn test_that_the_baseline_lacks_is_new() {
     project.write("ci.toml", &format!("{SUITE}{extra}"));
 
     let line = "suite ci.toml --baseline base.json";
-    assert_says(&project.run(0, line), "New since the baseline: extra.");
+    assert_says(&project.run(0, line), "the baseline has no result: extra.");
     assert_says(&project.run(0, &format!("{line} -q")), "were not checked");
     project.run(0, &format!("{line} --only extra"));
 
@@ -409,14 +410,156 @@ fn test_that_only_looks_new_is_refused() {
 
     project.write("ci.toml", SUITE);
     project.save("suite ci.toml --baseline none --only later --store part");
-    for baseline in ["base.json", "part/suite/ci-1", "part/latest"] {
+    for baseline in ["base.json", "part/suite/ci-1"] {
         let error = project.run(254, &format!("suite ci.toml --baseline {baseline}"));
         assert_says(&error, "made from a part of the suite");
     }
+}
 
-    project.save("suite ci.toml --baseline none --builtin broken-never-gossip");
-    let error = project.run(254, &format!("{line} --only later"));
-    assert_says(&error, "skipped or did not finish in the baseline");
+#[test]
+fn test_that_was_skipped_before_a_bug_fix_runs_without_a_comparison() {
+    let project = Project::new();
+    project.run(
+        1,
+        "suite ci.toml --builtin broken-never-gossip --save-baseline base.json",
+    );
+
+    let line = "suite ci.toml --baseline base.json --only later";
+    assert_says(&project.run(0, line), "the baseline has no result: later.");
+    let error = project.run(254, &format!("{line} --assert 'ops.ok >= baseline'"));
+    assert_says(&error, "skipped or did not finish");
+}
+
+#[test]
+fn saved_baseline_is_reproducible_and_has_nothing_private() {
+    let project = Project::new();
+    project.write(
+        "node",
+        &format!(
+            "#!/bin/sh\nexec '{}' node flood",
+            env!("CARGO_BIN_EXE_swelkie")
+        ),
+    );
+    let node = project.path().join("node");
+    fs::set_permissions(&node, fs::Permissions::from_mode(0o755)).unwrap();
+    project.run(
+        0,
+        &format!(
+            "test -w broadcast --bin '{}' --node-count 1 --time-limit 0.5 --rate 50 \
+             --env TOKEN=hunter2 --save-baseline live.json -- --password=swordfish",
+            node.display()
+        ),
+    );
+    let saved = project.read("live.json");
+    for private in ["hunter2", "swordfish", "/", "wall"] {
+        assert!(!saved.contains(private), "{saved}");
+    }
+
+    // A check that passes, and the merge of its shards, write the same file again.
+    let line = "suite ci.toml --seed 7";
+    project.run(0, &format!("{line} --save-baseline first.json"));
+    project.run(
+        0,
+        &format!("{line} --baseline first.json --save-baseline second.json"),
+    );
+    for shard in ["1/2", "2/2"] {
+        let flags = format!("--shard {shard} --store parts --save-baseline third.json");
+        project.run(0, &format!("{line} {flags}"));
+        assert!(!project.path().join("third.json").exists());
+    }
+    project.run(0, "merge parts --save-baseline third.json");
+    assert_eq!(project.read("first.json"), project.read("second.json"));
+    assert_eq!(project.read("first.json"), project.read("third.json"));
+}
+
+#[test]
+fn baseline_is_replaced_only_by_a_complete_result_within_its_limits() {
+    let project = Project::with_baseline();
+    let before = project.read("base.json");
+    let line = "suite ci.toml --seed 7 --builtin flood-retry --save-baseline base.json";
+
+    let output = project.run(1, &format!("{line} --baseline base.json"));
+    assert_says(&output, "base.json was not written, because a limit");
+    project.run(0, &format!("{line} --shard 1/2 --store parts"));
+    project.run(2, "merge parts --save-baseline base.json");
+    assert_eq!(project.read("base.json"), before);
+
+    // Without `--baseline`, the user accepts the regression.
+    project.run(0, line);
+    project.run(
+        0,
+        "suite ci.toml --builtin flood-retry --baseline base.json",
+    );
+
+    let error = project.run(254, "suite ci.toml --save-baseline ci.toml");
+    assert_says(&error, "is not a baseline that Swelkie wrote");
+    for command in [
+        "suite ci.toml".to_owned(),
+        format!("{TEST} --builtin flood"),
+    ] {
+        project.save(&format!("{command} --baseline none"));
+        project.run(0, &format!("{command} --save-baseline base.json"));
+    }
+}
+
+#[test]
+fn result_that_missed_its_limits_is_no_baseline() {
+    let project = Project::with_baseline();
+    project.save("suite ci.toml --only cost --builtin flood-retry --baseline base.json");
+    let test = format!("{TEST} --assert 'net.servers.msgs <= baseline + 10%'");
+    project.run(
+        0,
+        &format!("{test} --builtin flood --baseline none --store one"),
+    );
+    let retry = format!("{test} --builtin flood-retry --store one");
+    let summary = project.run(1, &format!("{retry} --baseline one/latest"));
+    assert_says(&summary, "The baseline is one/broadcast/");
+
+    for baseline in [
+        "base.json",
+        "store/suite/ci-2",
+        "store/latest",
+        "one/latest",
+    ] {
+        let error = project.run(254, &format!("{retry} --baseline {baseline}"));
+        assert_says(
+            &error,
+            "did not meet the limits that refer to its own baseline",
+        );
+    }
+}
+
+#[test]
+fn anomaly_comes_before_any_figure() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --only cost --baseline base.json --builtin broken-never-gossip";
+    let summary = project.run(1, line);
+    assert_eq!(summary.lines().nth(1), Some("  Anomalies: lost."));
+}
+
+#[test]
+fn initial_data_may_be_spelled_differently() {
+    let project = Project::new();
+    for name in ["data", "other"] {
+        fs::create_dir(project.path().join(name)).unwrap();
+    }
+    let line = format!(
+        "test -w echo --bin '{}' --node-count 1 --time-limit 0.3 --rate 50",
+        env!("CARGO_BIN_EXE_swelkie")
+    );
+    let run = |status, flags: &str| project.run(status, &format!("{line} {flags} -- node echo"));
+
+    run(0, "--initial-data data --save-baseline base.json");
+    let summary = run(0, "--initial-data ./other/../data/ --baseline base.json");
+    assert_says(&summary, "live times are not comparable");
+    assert!(
+        !summary.contains("Worse") && !summary.contains("Better"),
+        "{summary}"
+    );
+    assert_says(
+        &run(254, "--initial-data other --baseline base.json"),
+        "--initial-data is",
+    );
 }
 
 #[test]
@@ -460,7 +603,7 @@ fn results_of_the_first_release_are_refused() {
 }
 
 #[test]
-fn every_kind_of_result_serves_both_commands() {
+fn every_kind_of_result_serves_a_test_but_a_suite_needs_a_suite() {
     let project = Project::with_baseline();
     let test = format!("{TEST} --builtin flood");
     project.write(
@@ -480,11 +623,15 @@ fn every_kind_of_result_serves_both_commands() {
         "one/latest",
         "sweep.json",
     ] {
-        // The output of `swelkie test` has no figures for the suite's other test.
-        for command in [test.as_str(), "suite ci.toml --only cost"] {
-            let line =
-                format!("{command} --baseline {baseline} --assert 'net.servers.bytes == baseline'");
-            assert_says(&project.run(0, &line), "The figures are the same");
+        let flags = format!("--baseline {baseline} --assert 'net.servers.bytes == baseline'");
+        let summary = project.run(0, &format!("{test} {flags}"));
+        assert_says(&summary, "The figures are the same");
+
+        let suite = format!("suite ci.toml --only cost {flags}");
+        if ["base.json", "store/suite/ci-1"].contains(&baseline) {
+            assert_says(&project.run(0, &suite), "The figures are the same");
+        } else {
+            assert_says(&project.run(254, &suite), "not from a whole suite");
         }
     }
 
@@ -583,7 +730,7 @@ fn shards_give_the_verdict_of_one_machine() {
 #[test]
 fn unusable_baseline_gets_one_error() {
     let project = Project::with_baseline();
-    let valid = project.read("base.json");
+    let valid = project.json("suite ci.toml --baseline none").to_string();
     for (contents, expected) in [
         (String::new(), "the file is empty"),
         ("Passed: ci".to_owned(), "expected value at line 1 column 1"),
@@ -610,7 +757,7 @@ fn unusable_baseline_gets_one_error() {
     }
     assert_says(
         &project.run(254, "suite ci.toml --baseline missing.json"),
-        "--baseline none",
+        "--save-baseline",
     );
     assert_says(
         &project.run(254, "suite ci.toml --baseline store"),

@@ -19,13 +19,22 @@ const MAX_LISTED: usize = 5;
 const LARGE_CHANGE: f64 = 1.2;
 
 /// Returns the sentences that say what has changed, with the bad news first.
-pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
+#[must_use]
+pub fn sentences(changes: &Changes) -> Vec<String> {
     let about = |test: &TestChanges| match changes.tests.len() {
         1 => String::new(),
         _ => format!(" in {}", excerpt(&test.name, MAX_NAME)),
     };
 
     let mut lines = Vec::new();
+    for test in changes
+        .tests
+        .iter()
+        .filter(|test| !test.anomalies.is_empty())
+    {
+        let kinds = safe(&list(&test.anomalies, MAX_LISTED));
+        lines.push(format!("Anomalies{}: {kinds}.", about(test)));
+    }
     for test in &changes.tests {
         let mut groups: BTreeMap<[&str; 2], BTreeSet<u64>> = BTreeMap::new();
         for change in &test.verdicts {
@@ -77,7 +86,7 @@ pub(crate) fn sentences(changes: &Changes) -> Vec<String> {
         .collect();
     if !names.is_empty() {
         lines.push(format!(
-            "New since the baseline: {}.",
+            "Not compared, because the baseline has no result: {}.",
             list(&names, MAX_LISTED)
         ));
     }
@@ -259,10 +268,6 @@ pub fn overview(changes: &Changes) -> Overview {
     for test in &changes.tests {
         // Only the first row of a test has its name.
         let mut name = excerpt(&test.name, MAX_NAME);
-        if test.is_new {
-            let cells = [name.as_str(), "", "–", "", "", "new"];
-            rows.push(cells.map(String::from).into());
-        }
         for figure in &test.figures {
             rows.push(vec![
                 std::mem::take(&mut name),

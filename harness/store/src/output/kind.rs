@@ -16,6 +16,8 @@ pub enum OutputKind {
     Junit,
     /// `shard.json`.
     ShardRecord,
+    /// The file of `--save-baseline`, or the output of `--json`, which is also a baseline.
+    Baseline,
     /// The table of `swelkie compare --csv`.
     Comparison,
     /// The lab's `metrics.csv`.
@@ -43,6 +45,14 @@ impl OutputKind {
             OutputKind::ShardRecord => {
                 start.starts_with(r#"{"version":"#) && start.contains(r#","swelkie":"#)
             }
+            OutputKind::Baseline => {
+                let has_keys = |keys: [&str; 3]| {
+                    keys.iter()
+                        .all(|key| start.contains(&format!("\"{key}\":")))
+                };
+                has_keys(["tests", "repetition", "validity"])
+                    || has_keys(["headline", "exit_status", "validity"])
+            }
             OutputKind::Comparison => {
                 has_columns(start, &["node", "mode", "validity", "runs", "warnings"])
             }
@@ -62,6 +72,7 @@ impl fmt::Display for OutputKind {
             OutputKind::PageEntry => "a description of a report",
             OutputKind::Junit => "a JUnit report",
             OutputKind::ShardRecord => "a record of a shard",
+            OutputKind::Baseline => "a baseline",
             OutputKind::Comparison => "a comparison",
             OutputKind::Metrics => "a table of metrics",
             OutputKind::Thresholds => "a table of thresholds",

@@ -55,8 +55,9 @@ use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
 pub use baseline::{
-    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, TestId, embed_input_files,
-    has_relative_limits, judge_only_run, remove_relative_limits, verify_relative_limits,
+    Baseline, MismatchError, OpenSeeds, ReadBaselineError, TestBaseline, TestId, Unfit,
+    embed_input_files, has_relative_limits, judge_only_run, remove_relative_limits,
+    verify_relative_limits,
 };
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use swelkie_report::page::Page;
 use swelkie_report::suite::{FailedRun, FailedTest, ListedRun, PassedTest, SuiteSummary};
-use swelkie_report::summary::baseline::describe_limits;
+use swelkie_report::summary::baseline::{describe_limits, sentences};
 use swelkie_store::paths::create_numbered_directory;
 
 use super::failures::{describe_failures, describe_skipped};
@@ -37,6 +37,11 @@ pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> Suit
         if let Some(gap) = test.gap() {
             headline += &format!("; {}: {gap}", test.test.name);
         }
+    }
+
+    // An anomaly or a missed limit must come before the figures.
+    for sentence in results.baseline.iter().flat_map(sentences) {
+        headline += &format!("\n{sentence}");
     }
 
     let table = table.unwrap_or_default();

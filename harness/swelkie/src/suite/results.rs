@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use swelkie_checkers::Validity;
+use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_lab::interval::Proportion;
 use swelkie_report::summary::safe;
 use swelkie_store::ExitStatus;
@@ -160,6 +160,13 @@ impl<'a> TestResults<'a> {
         if test.baseline.is_some() {
             let completed = runs.iter().filter_map(RunFigures::of_run);
             changes = baseline::compare_test(test, completed.collect());
+        }
+        if let Some(changes) = &mut changes {
+            let failed = runs.iter().filter(|run| run.failed());
+            let summaries = failed.filter_map(RunResult::summary);
+            let kinds = summaries.flat_map(|summary| summary.anomalies.keys());
+            let kinds = kinds.filter(|kind| *kind != AnomalyKind::Assertion.as_str());
+            changes.anomalies = kinds.unique().cloned().collect();
         }
         TestResults {
             test,

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use swelkie_checkers::availability::Availability;
 use swelkie_protocol::text::short;
 use swelkie_spec::{Concurrency, Faults, Key, RunSpec, TopologyChoice};
+use swelkie_store::paths::relative_to_current_dir;
 
 use crate::portable::portable_here;
 
@@ -73,12 +74,47 @@ impl Conditions {
     }
 }
 
+/// Returns the options of `spec` that a baseline records. Users commit that file, so it leaves out
+/// what may be private, such as variables, arguments and the directories of programs.
+pub(super) fn recorded(spec: &RunSpec) -> RunSpec {
+    // These tell the kind of recovery, and which of several tests had the same program.
+    const KEPT: [Key; 5] = [
+        Key::RecoveryFixed,
+        Key::RecoveryFrequent,
+        Key::Bin,
+        Key::Builtin,
+        Key::Server,
+    ];
+
+    let mut spec = portable_here(spec);
+    spec.make_recovery_explicit();
+    for &key in FREE.iter().filter(|key| !KEPT.contains(key)) {
+        spec.unset(key);
+    }
+    for program in spec.bin.iter_mut().chain(&mut spec.server).flatten() {
+        program.path = program.path.file_name().unwrap_or_default().into();
+    }
+    spec
+}
+
 /// Returns the conditions of `spec` in a form that does not depend on how they were written.
 fn normalize(spec: &RunSpec) -> Value {
     let mut spec = portable_here(spec);
     for &key in FREE {
         spec.unset(key);
     }
+
+    // `data`, `./data/` and a link to it are the same directory.
+    let initial_data = spec.initial_data.iter_mut().flatten();
+    for path in initial_data
+        .map(|data| &mut data.path)
+        .chain(&mut spec.client)
+    {
+        if let Ok(canonical) = path.canonicalize() {
+            *path = relative_to_current_dir(&canonical).to_owned();
+        }
+    }
+
     // A required share of operations is a limit, but `majority` adds a fault.
     let has_majority = spec.availability().contains(&Availability::Majority);
     spec.availability = has_majority.then(|| vec![Availability::Majority]);

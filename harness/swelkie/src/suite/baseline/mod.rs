@@ -15,6 +15,7 @@ mod identity;
 mod limits;
 mod read;
 mod records;
+mod write;
 
 use std::collections::BTreeSet;
 
@@ -22,8 +23,9 @@ use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 use swelkie_protocol::text::short;
 use swelkie_spec::{Keep, RunSpec};
+use swelkie_store::baseline::Changes;
 
-use self::conditions::Conditions;
+use self::conditions::{Conditions, recorded};
 use super::figures::RunFigures;
 use super::{Seeds, TestCase, format_seeds};
 
@@ -34,6 +36,7 @@ pub(super) use limits::{relative_limits, unchecked_limits};
 pub use read::{ReadBaselineError, embed_input_files};
 pub use records::judge_only_run;
 pub(super) use records::{discard_records, exit_status, is_worst, settle_records};
+pub use write::Unfit;
 
 /// The results of an earlier command. They serialize as a subset of the JSON of a suite.
 #[derive(Debug, Serialize, Deserialize)]
@@ -43,6 +46,9 @@ pub struct Baseline {
     #[serde(default)]
     partial: bool,
     tests: Vec<EarlierTest>,
+    /// The comparison of these results with their own baseline, if they had one.
+    #[serde(default, rename = "baseline", skip_serializing_if = "Option::is_none")]
+    changes: Option<Changes>,
     /// The path from which the baseline was read.
     #[serde(skip)]
     source: String,
@@ -53,6 +59,7 @@ pub struct Baseline {
 struct EarlierTest {
     name: String,
     /// See [`TestCase::id`].
+    #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<TestId>,
     /// The options, in their [portable](crate::portable::portable) form.
     spec: RunSpec,
@@ -66,7 +73,7 @@ struct EarlierTest {
 pub enum TestBaseline {
     /// Nothing, because the command is making a baseline.
     First,
-    /// Nothing, because the test has been added since the baseline was made.
+    /// Nothing, because the test has been added since the baseline was made, or was skipped in it.
     New,
     /// The runs of the same test in the baseline.
     Earlier {
@@ -97,7 +104,7 @@ pub struct MismatchError {
     reason: Box<Mismatch>,
 }
 
-const REMAKE: &str = "make a new baseline with --baseline none --json";
+const REMAKE: &str = "make a new baseline with --save-baseline FILE in place of --baseline";
 
 #[derive(Debug, thiserror::Error)]
 enum Mismatch {
@@ -108,6 +115,11 @@ enum Mismatch {
          help: use the seeds of the baseline, or {REMAKE}"
     )]
     Seed { seed: u64, known: String },
+    #[error(
+        "the baseline comes from a single test, and not from a whole suite\n\
+         help: pass the directory of a suite, such as store/suite/ci-1, or {REMAKE}"
+    )]
+    NotASuite,
     #[error("the baseline has none of the suite's tests\nhelp: check its path, or {REMAKE}")]
     OtherSuite,
     #[error(
@@ -122,7 +134,7 @@ enum Mismatch {
     )]
     LeftOut,
     #[error(
-        "it was skipped or did not finish in the baseline\n\
+        "its limits refer to the baseline, in which it was skipped or did not finish\n\
          help: select the other tests with --only, or {REMAKE}"
     )]
     NoRuns,
@@ -158,34 +170,23 @@ impl Baseline {
     /// the tests of the suite, whether they are selected or not.
     ///
     /// # Errors
-    /// Returns an error if a test has other conditions than its counterpart, or if the baseline
-    /// lacks a figure that a limit refers to. Only a test that is clearly new may lack its figures.
+    /// Returns an error if the baseline is not that of a suite, if a test has other conditions than
+    /// its counterpart, or if the baseline lacks a figure that a limit
+    /// refers to. Only a test that is clearly new may lack its figures.
     pub fn pair_suite(&self, tests: &mut [TestCase], all: &[TestId]) -> Result<(), MismatchError> {
-        // The output of `swelkie test` names its test after the workload. Unless the suite has a
-        // test of that name, the options tell which of its tests are meant.
-        if let [earlier] = &self.tests[..]
-            && earlier.id.is_none()
-            && all.iter().all(|id| id.test != earlier.name)
-        {
-            let distances: Vec<usize> = tests.iter().map(|test| earlier.distance(test)).collect();
-            let nearest = distances.iter().min();
-            for (test, distance) in tests.iter_mut().zip(&distances) {
-                // One run covers only a part of a suite, so it cannot show that a test is new.
-                let is_meant = Some(distance) == nearest;
-                if !is_meant && has_relative_limits(&test.spec) {
-                    return Err(Mismatch::LeftOut.of(test));
-                }
-                self.pair(test, is_meant.then_some(earlier))?;
-            }
-            return Ok(());
-        }
-
-        let earlier_ids: Vec<TestId> = self.tests.iter().map(EarlierTest::id).collect();
+        let earlier_ids: Vec<TestId> = self
+            .tests
+            .iter()
+            .filter_map(|test| test.id.clone())
+            .collect();
         let find = |id: &TestId| id.find(all, &earlier_ids);
         let remaining: BTreeSet<usize> = all.iter().filter_map(find).collect();
         let vanished = (0..self.tests.len()).find(|index| !remaining.contains(index));
 
         for test in tests {
+            if earlier_ids.len() < self.tests.len() {
+                return Err(Mismatch::NotASuite.of(test));
+            }
             if remaining.is_empty() {
                 return Err(Mismatch::OtherSuite.of(test));
             }
@@ -211,8 +212,9 @@ impl Baseline {
     /// # Errors
     /// Returns the same errors as [`Baseline::pair_suite`].
     pub fn pair_test(&self, test: &mut TestCase) -> Result<(), MismatchError> {
+        let program = recorded(&test.spec).target();
         let nearest = self.tests.iter().min_by_key(|earlier| {
-            let has_other_program = earlier.spec.target() != test.spec.target();
+            let has_other_program = recorded(&earlier.spec).target() != program;
             (
                 earlier.runs.is_empty(),
                 earlier.distance(test),
@@ -245,15 +247,6 @@ impl Baseline {
 }
 
 impl EarlierTest {
-    /// Returns the names of the test. A test from outside a suite has only one.
-    fn id(&self) -> TestId {
-        self.id.clone().unwrap_or_else(|| TestId {
-            test: self.name.clone(),
-            file: String::new(),
-            label: self.name.clone(),
-        })
-    }
-
     /// Returns the number of conditions in which `test` differs from this one.
     fn distance(&self, test: &TestCase) -> usize {
         Conditions::new(&self.spec, &test.spec)
@@ -263,7 +256,11 @@ impl EarlierTest {
 
     fn pair(&self, test: &mut TestCase) -> Result<(), Mismatch> {
         if self.runs.is_empty() {
-            return Err(Mismatch::NoRuns);
+            if has_relative_limits(&test.spec) {
+                return Err(Mismatch::NoRuns);
+            }
+            test.baseline = Some(TestBaseline::New);
+            return Ok(());
         }
         let conditions = Conditions::new(&self.spec, &test.spec);
         if let Some(difference) = conditions.differences().next() {

@@ -1,5 +1,4 @@
-//! Reads a baseline from the `--json` output of a command or from stored results, and writes the
-//! file that makes a stored suite a baseline.
+//! Reads a baseline from a saved file, from the `--json` output of a command or from stored results.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,11 +15,10 @@ use swelkie_store::report::{ParseError, Report};
 use super::{Baseline, EarlierTest, REMAKE, RunFigures};
 use crate::portable::portable_here;
 use crate::stored::stored_spec;
-use crate::suite::Results;
 use crate::suite::json::VERSION;
 
 /// The name of the baseline in the directory of a stored suite.
-const SUITE_FILE: &str = "baseline.json";
+pub(super) const SUITE_FILE: &str = "baseline.json";
 
 /// The largest figure that a baseline may have. A sum of counts could overflow beyond it.
 const MAX_FIGURE: f64 = 1e11;
@@ -33,12 +31,14 @@ pub struct ReadBaselineError {
     reason: Reason,
 }
 
-const EXPECTED: &str = "help: pass the --json output of `swelkie test` or `swelkie suite`, or the \
-                        directory of a run or a suite";
+const EXPECTED: &str =
+    "help: pass a file that --save-baseline wrote, or the directory of a run or a suite";
 
 #[derive(Debug, thiserror::Error)]
 enum Reason {
-    #[error("{0}\nhelp: to make a first baseline, pass --baseline none --json > baseline.json")]
+    #[error(
+        "{0}\nhelp: to make a first baseline, pass --save-baseline FILE in place of --baseline"
+    )]
     Io(#[from] io::Error),
     #[error(
         "the file is empty\n\
@@ -71,6 +71,11 @@ enum Reason {
     NoInputs,
     #[error("it has a figure that no run can have measured")]
     Implausible,
+    #[error(
+        "that result did not meet the limits that refer to its own baseline\n\
+         help: pass the earlier baseline again; to accept the change, {REMAKE}"
+    )]
+    MissedLimit,
     #[error("none of its runs has finished\nhelp: {REMAKE}")]
     Unfinished,
 }
@@ -84,35 +89,16 @@ struct Outline {
 }
 
 impl Baseline {
-    /// Reads a file that `--json` has written, or the directory of a stored run or suite.
+    /// Reads a file that `--save-baseline` or `--json` has written, or the directory of a stored run or suite.
     ///
     /// # Errors
-    /// Returns an error if `path` is none of these, or has no completed run.
+    /// Returns an error if `path` is none of these, has no completed run, or has not met the
+    /// limits that refer to its own baseline.
     pub fn read(path: &Path) -> Result<Baseline, ReadBaselineError> {
         read(path).map_err(|reason| ReadBaselineError {
             path: path.to_owned(),
             reason,
         })
-    }
-
-    /// Saves `results` in the `directory` of their page, so that it can serve as a baseline.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
-    pub fn save(results: &Results, directory: &Path) -> io::Result<()> {
-        let tests = results.tests.iter().map(|results| EarlierTest {
-            name: results.test.name.clone(),
-            id: results.test.id.clone(),
-            spec: portable_here(&results.test.spec),
-            runs: results.runs.iter().filter_map(RunFigures::of_run).collect(),
-        });
-        let baseline = Baseline {
-            version: VERSION,
-            partial: results.is_partial(),
-            tests: tests.collect(),
-            source: String::new(),
-        };
-        regular_file::write(&directory.join(SUITE_FILE), serde_json::to_vec(&baseline)?)
     }
 }
 
@@ -127,6 +113,15 @@ fn read(path: &Path) -> Result<Baseline, Reason> {
     } else {
         return Err(Reason::OtherDirectory);
     };
+
+    // A check that has failed would otherwise pass when it is repeated with `store/latest`.
+    if baseline
+        .changes
+        .as_ref()
+        .is_some_and(|changes| !changes.meets_limits())
+    {
+        return Err(Reason::MissedLimit);
+    }
 
     // A link such as `store/latest` will soon point elsewhere, so name its target.
     let source = if path.is_dir() && path.is_symlink() {
@@ -180,8 +175,8 @@ fn from_report(report: &Report, mut spec: RunSpec) -> Result<Baseline, Reason> {
         return Err(Reason::Unfinished);
     }
 
-    // Release 0.1.0 defined the stable latency differently. Its reports have the same format
-    // version, but lack this field.
+    // Release 0.1.0 defined the stable latency differently. Its reports have the same versions
+    // as those of the release after it, so only this field tells the two apart.
     if report.run.started_subsec_ns.is_none() {
         return Err(Reason::OldRun);
     }
@@ -207,6 +202,7 @@ fn from_report(report: &Report, mut spec: RunSpec) -> Result<Baseline, Reason> {
         version: VERSION,
         partial: false,
         tests: vec![test],
+        changes: report.baseline.clone(),
         source: String::new(),
     })
 }
