@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
-    self, Baseline, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits,
-    SuiteState, TestCase, TestResults, Watcher,
+    self, Baseline, Confirmation, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind,
+    SuiteLimits, SuiteState, TestCase, TestResults, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
@@ -236,7 +236,7 @@ impl<'a> Runner<'a> {
         });
         let record = self.start_shard(work)?;
 
-        let runs = self.execute(kind, progress);
+        let runs = self.execute(self.suite, kind, progress);
 
         if let Some(mut record) = record {
             if let ShardResults::Suite(shard) = &mut record.results {
@@ -268,13 +268,19 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn execute(&mut self, kind: SuiteKind, mut progress: SuiteProgress) -> Vec<RunResult> {
+    /// Runs the tests of `suite`, which may be further tests than those of the runner's own suite.
+    pub(crate) fn execute(
+        &mut self,
+        suite: &Suite,
+        kind: SuiteKind,
+        mut progress: SuiteProgress,
+    ) -> Vec<RunResult> {
         // A sweep has no names that the user would recognize.
-        let mut tests = self.suite.tests.clone();
+        let mut tests = suite.tests.clone();
         if kind != SuiteKind::Sweep {
             for test in &mut tests {
                 test.harness.suite_test = Some(SuiteTest {
-                    suite: self.suite.name.clone(),
+                    suite: suite.name.clone(),
                     test: test.name.clone(),
                 });
             }
@@ -285,7 +291,7 @@ impl<'a> Runner<'a> {
         let is_shard = self.arguments.shard.is_some();
         let limits = SuiteLimits {
             jobs: self.arguments.jobs(),
-            budgets: &self.suite.budgets,
+            budgets: &suite.budgets,
             fail_fast: self.fail_fast,
             reports: self.keep_reports || is_shard || self.reporter.needs_all_cases(),
             stop: &|| self.signals.received(),
@@ -294,7 +300,7 @@ impl<'a> Runner<'a> {
             progress: &mut progress,
             reporter: self.reporter,
             report_skipped: self.report_skipped,
-            tests: &self.suite.tests,
+            tests: &suite.tests,
             pending: Vec::new(),
             start: self.start,
             next_flush: Duration::ZERO,
@@ -406,7 +412,13 @@ impl<'a> Runner<'a> {
         ranking: &Ranking,
         page_store: Option<&Path>,
     ) -> Result<()> {
-        self.reporter.replace(self.cases(&ranking.results));
+        let mut cases = self.cases(&ranking.results);
+        for Confirmation { tests, runs, .. } in ranking.confirmations() {
+            // A confirmation skips its remaining runs after a failure, which is no news.
+            let completed = runs.iter().filter(|run| run.passed() || run.failed());
+            cases.extend(completed.filter_map(|run| suite::ci_case(&tests[run.test], run)));
+        }
+        self.reporter.replace(cases);
         self.reporter.overview = ranking.overview();
         let slot = page_store.and_then(|store| PageSlot::create(&ranking.results, store));
         let page = slot.as_ref().map(PageSlot::path);

@@ -1,8 +1,11 @@
 //! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node. Each
 //! of these programs or built-in nodes is called a contender.
 
+mod confirm;
+mod template;
 mod vary;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -19,12 +22,14 @@ use swelkie_report::shell::quote;
 use swelkie_spec::Key;
 use swelkie_store::output::{OutputFile, OutputKind};
 
+use self::template::Template;
 use crate::arguments::TestArguments;
 use crate::error::bail_usage;
-use crate::flags::{OUTPUT, TARGET, hide_defaults, list_only};
+use crate::flags::{OUTPUT, TARGET, TestFlags, hide_defaults, list_only};
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, plan_test};
+use crate::suite::project;
 use crate::{lists, output, terminal};
 
 /// The built-in suite whose defaults define the workload.
@@ -50,14 +55,18 @@ pub(crate) fn examples() -> String {
     format!(
         "\
 Examples:
+  swelkie compare glomers/3d --sim --bin ./my-node --vary flush=110,140,170,200 -- {{flush}}
   swelkie compare --all --sort median
   swelkie compare --sim --topology total --builtin sample:fanout=7 --bin ./my-node
   swelkie compare --sim --contender 'low=./node.py 0.63' --contender 'high=./node.py 0.9'
   swelkie compare --sim --bin ./my-node --vary fanout=2,4,8 --vary wait=50,100 -- {{fanout}} {{wait}}
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
-By default, every contender gets the workload below. To change it, pass any option that
-`swelkie test --help` lists, such as --time-limit 5.
+To tune your node for a challenge, name the challenge. Its test supplies the conditions and the
+limits, and the winner must also pass its other tests and ten fresh seeds.
+
+If you name no suite, every contender gets the workload below, which has no limits. To change it,
+pass any option that `swelkie test --help` lists, such as --time-limit 5.
 
 {scoreboard}
 Exit status: 0 every run is valid, 1 a contender lost a value, missed a limit or failed, 2 unknown
@@ -96,6 +105,13 @@ fn overridden_keys() -> Vec<Key> {
     mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
 )]
 pub(crate) struct CompareArguments {
+    /// A challenge such as glomers/3d, or a suite file. Its first test with limits supplies the
+    /// conditions and the limits
+    #[arg(value_name = "SUITE")]
+    suite: Option<PathBuf>,
+    /// Take the conditions and the limits from this test of the suite
+    #[arg(long, value_name = "TEST", requires = "suite")]
+    only: Option<String>,
     /// Compare every gossip strategy, and show what each is good for
     #[arg(long, help_heading = TARGET)]
     all: bool,
@@ -175,6 +191,16 @@ impl Contender {
     }
 }
 
+/// The planned runs of a comparison.
+struct Comparison {
+    /// One test for each contender.
+    suite: Suite,
+    /// The suite that the user has named.
+    template: Option<Template>,
+    /// The options that override those of that suite.
+    flags: TestFlags,
+}
+
 /// The flag that a contender comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
@@ -196,7 +222,9 @@ fn run_and_report(
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     let flags = &arguments.test.runner;
-    let suite = arguments.suite(harness)?;
+    let comparison = arguments.plan(harness)?;
+    comparison.check_confirmation()?;
+    let suite = &comparison.suite;
     if flags.dry_run {
         return suite.dry_run();
     }
@@ -205,7 +233,7 @@ fn run_and_report(
         None => None,
     };
 
-    let mut runner = Runner::new(&suite, flags, harness, reporter)?;
+    let mut runner = Runner::new(suite, flags, harness, reporter)?;
     runner.keep_reports = true;
     let kind = if arguments.all {
         RankingKind::Survey
@@ -214,7 +242,8 @@ fn run_and_report(
     };
     let progress = SuiteProgress::comparison(&suite.title, &suite.tests, flags.quiet);
     let runs = runner.run(SuiteKind::Comparison(arguments.sort, kind), progress)?;
-    let ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
+    let mut ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
+    comparison.confirm(&mut ranking, &mut runner, flags);
 
     // The table is printed even if the file cannot be written.
     let csv_result = match csv {
@@ -244,16 +273,20 @@ fn write_csv(ranking: &Ranking, file: &OutputFile) -> Result<()> {
 }
 
 impl CompareArguments {
-    /// Returns a suite with one test per node.
-    fn suite(&self, harness: &Harness) -> Result<Suite> {
-        let flags = self.test.runner.with_seed(&self.test.flags.spec)?;
-        let seed = flags.seed().0;
-
-        let mut defaults = scoreboard_defaults();
-        if flags.recovery_frequent == Some(true) {
-            defaults.recovery_fixed = None;
+    /// Plans a test for each contender.
+    fn plan(&self, harness: &Harness) -> Result<Comparison> {
+        let template = match &self.suite {
+            Some(path) => Some(Template::load(path, self.only.as_ref())?),
+            None => None,
+        };
+        let mut flags = self.test.flags.clone();
+        if template.as_ref().is_some_and(Template::is_builtin) && !self.names_contenders() {
+            flags.spec = flags.spec.or(&project::node(&flags.spec)?);
         }
-        let mut base_spec = flags.or(&defaults);
+
+        let shared = self.shared_spec(template.as_ref(), &flags);
+        let mut base_spec = self.test.runner.with_seed(&shared)?;
+        let seed = base_spec.seed().0;
         // Run to the end even after a violation, so that every node is measured over the same load.
         base_spec.run_to_end = Some(true);
         let contenders = self.contenders(&base_spec, &harness.registry);
@@ -341,11 +374,57 @@ impl CompareArguments {
         check_distinct_names(&contenders, &tests)?;
         check_same_workload(&contenders, &plans)?;
 
-        Ok(Suite::new("compare", tests, &self.test.runner))
+        let name = template.as_ref().map_or("compare", Template::name);
+        Ok(Comparison {
+            suite: Suite::new(name, tests, &self.test.runner),
+            template,
+            flags,
+        })
+    }
+
+    /// Returns `true` if the command line names a node to compare.
+    fn names_contenders(&self) -> bool {
+        let flags = &self.test.flags;
+        self.all
+            || !self.contender.is_empty()
+            || !flags.builtins.is_empty()
+            || flags.spec.has_programs()
+    }
+
+    /// Returns the options that all contenders share.
+    fn shared_spec(&self, template: Option<&Template>, flags: &TestFlags) -> RunSpec {
+        let Some(template) = template else {
+            let mut defaults = scoreboard_defaults();
+            if flags.spec.recovery_frequent == Some(true) {
+                defaults.recovery_fixed = None;
+            }
+            return flags.spec.or(&defaults);
+        };
+
+        let mut spec = template.spec(flags);
+        // The suite's own node takes part only if the user has named no other.
+        if self.names_contenders() {
+            spec.bin.clone_from(&flags.spec.bin);
+        }
+        // A `--contender` is a whole command, to which the suite's arguments do not belong.
+        if !self.contender.is_empty() {
+            spec.args.clone_from(&flags.spec.args);
+        }
+        if self.live {
+            spec.sim = None;
+        }
+        spec
     }
 
     /// Returns the strategies of `--all`, then the built-in nodes, then the programs.
     fn contenders(&self, shared: &RunSpec, registry: &Registry) -> Vec<Contender> {
+        // A suite's own node is a contender only if the command line names none.
+        let own_builtin = if self.names_contenders() {
+            None
+        } else {
+            shared.builtin.clone()
+        };
+
         // `--all` leaves out the strategies that exist to demonstrate a message storm. They would
         // take most of the time, only to fail.
         let strategies = registry
@@ -354,6 +433,7 @@ impl CompareArguments {
             .map(|entry| entry.name.to_owned());
         let builtins = strategies
             .chain(self.test.flags.builtins.clone())
+            .chain(own_builtin)
             .map(|name| self.builtin(name, shared, registry));
 
         let programs = shared.bin().iter().map(|program| {
@@ -384,11 +464,10 @@ impl CompareArguments {
             bin: None,
             ..shared.clone()
         };
-        // If programs are among the contenders too, the options for programs apply only to them.
-        if !shared.bin().is_empty() || !self.contender.is_empty() {
-            for key in PROGRAM_OPTIONS {
-                spec.unset(key);
-            }
+        // If programs are among the contenders too, or a suite was written for one, the options for
+        // programs apply only to them.
+        if !shared.bin().is_empty() || !self.contender.is_empty() || self.suite.is_some() {
+            unset_program_options(&mut spec);
         }
         let needs_processes = registry.find(&name).is_some_and(|entry| entry.process_only);
         if !self.live && !needs_processes {
@@ -398,12 +477,19 @@ impl CompareArguments {
     }
 }
 
+fn unset_program_options(spec: &mut RunSpec) {
+    for key in PROGRAM_OPTIONS {
+        spec.unset(key);
+    }
+}
+
 /// Checks that the `tests` of the `contenders` have different names, which planning may have changed.
 fn check_distinct_names(contenders: &[Contender], tests: &[TestCase]) -> Result<()> {
-    for [(first, test), (second, other)] in contenders.iter().zip(tests).array_combinations() {
-        if test.name != other.name {
+    let mut seen: BTreeMap<&String, &Contender> = BTreeMap::new();
+    for (second, test) in contenders.iter().zip(tests) {
+        let Some(first) = seen.insert(&test.name, second) else {
             continue;
-        }
+        };
         let name = test.name.escape_debug();
         if first.name == second.name {
             bail_usage!("two contenders are called `{name}`\nhelp: remove one of them");

@@ -30,11 +30,7 @@ pub(super) fn parse_parameter(text: &str) -> Result<Parameter, String> {
 
     let (name, list) = text.split_once('=').ok_or(EXPECTED)?;
     let name = name.trim();
-    if name.is_empty()
-        || !name
-            .chars()
-            .all(|c| c.is_alphanumeric() || "-_.".contains(c))
-    {
+    if !placeholders::is_parameter_name(name) {
         return Err(EXPECTED.to_owned());
     }
 
@@ -96,6 +92,12 @@ pub(super) fn expand(
                 );
             }
             expanded.push(with_settings(contender, settings, contenders.len() == 1));
+        }
+    }
+
+    if !parameters.is_empty() {
+        for contender in &expanded {
+            placeholders::check_filled(&contender.spec)?;
         }
     }
     Ok(expanded)

@@ -73,6 +73,7 @@ impl NodeProgram {
         if !placeholders::is_used(&template, parameter) {
             bail_usage!("{}", placeholders::describe_unused(parameter));
         }
+        placeholders::check_filled(&placeholders::fill(&template, parameter, "0"))?;
         Ok(NodeProgram {
             template,
             rate,

@@ -27,7 +27,7 @@ use crate::terminal;
 const MAX_NAMED_TESTS: usize = 5;
 
 /// A suite that has been read, from a file or from the built-in suites.
-pub(super) struct LoadedSuite {
+pub(crate) struct LoadedSuite {
     source: Source,
     file: SuiteFile,
     /// The name of the suite, unless the file has one.
@@ -46,7 +46,7 @@ enum Origin {
 }
 
 /// Reads the files or built-in suites at `paths`.
-pub(super) fn load(paths: &[PathBuf]) -> Result<Vec<LoadedSuite>> {
+pub(crate) fn load(paths: &[PathBuf]) -> Result<Vec<LoadedSuite>> {
     if let [path] = paths {
         return Ok(vec![LoadedSuite::load(path, None)?]);
     }
@@ -164,7 +164,7 @@ pub(super) fn assemble(
 }
 
 /// Checks that each name in `only` selects a test of one of the `suites`.
-fn check_selection(suites: &[LoadedSuite], only: &[String]) -> Result<()> {
+pub(crate) fn check_selection(suites: &[LoadedSuite], only: &[String]) -> Result<()> {
     let tests: Vec<(&LoadedSuite, &SuiteTest)> = suites
         .iter()
         .flat_map(|suite| suite.select(&[]).map(move |(_, test)| (suite, test)))
@@ -226,8 +226,13 @@ impl LoadedSuite {
         })
     }
 
-    pub(super) fn is_builtin(&self) -> bool {
+    pub(crate) fn is_builtin(&self) -> bool {
         matches!(self.origin, Origin::Builtin { .. })
+    }
+
+    /// Returns the base seed that the file sets, if any.
+    pub(crate) fn seed(&self) -> Option<u64> {
+        self.file.seed
     }
 
     /// Selects the tests of `other` too, if both are parts of the same built-in suite. The tests
@@ -332,7 +337,7 @@ impl LoadedSuite {
     }
 
     /// Returns the tests that are listed in `only`, or all tests if it is empty, with their indices.
-    fn select(&self, only: &[String]) -> impl Iterator<Item = (usize, &SuiteTest)> {
+    pub(crate) fn select(&self, only: &[String]) -> impl Iterator<Item = (usize, &SuiteTest)> {
         self.file.tests.iter().enumerate().filter(move |(_, test)| {
             let is_included = match &self.origin {
                 Origin::File { .. } => true,
@@ -385,7 +390,7 @@ impl LoadedSuite {
     }
 
     /// Returns the test with its options overridden by the command line.
-    fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
+    pub(crate) fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
         let mut test = written.clone();
         let overridden = flags.spec.or(&written.spec);
         test.spec = match written.added {

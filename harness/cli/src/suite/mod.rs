@@ -5,14 +5,13 @@
 //! or 143 interrupted (partial results are printed).
 
 mod assemble;
-mod project;
+pub(crate) mod project;
 
 use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
 
-use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
 use super::baseline::BaselineFlags;
 use super::flags::{TestFlags, list_only};
@@ -25,7 +24,7 @@ use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::lacks_race_detector;
 use swelkie_spec::Key;
 
-pub(crate) use assemble::{explain_stray_word, is_challenge};
+pub(crate) use assemble::{LoadedSuite, check_selection, explain_stray_word, is_challenge, load};
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\

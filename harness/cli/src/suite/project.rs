@@ -33,7 +33,7 @@ const NODE_OPTIONS: [Key; 10] = [
 ///
 /// # Errors
 /// Returns an error if the suite is needed, but is unreadable or invalid.
-pub(super) fn node(flags: &RunSpec) -> Result<RunSpec> {
+pub(crate) fn node(flags: &RunSpec) -> Result<RunSpec> {
     if flags.has_programs() || flags.builtin.is_some() || !Path::new(FILE).exists() {
         return Ok(RunSpec::default());
     }

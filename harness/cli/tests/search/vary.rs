@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::common::project::Project;
+use crate::common::project::{Finished, Project};
 
 const SHORT: &str = "--node-count 5 --topology total --time-limit 2 --recovery 2 --seed 1";
 
@@ -24,7 +24,7 @@ fn each_contender_takes_the_parameters_that_it_has() {
             "a=1,b=x a=1,b=y a=2,b=x a=2,b=y",
         ),
         (
-            "--bin true --builtin flood --vary a=1,2 -- {a}",
+            "--bin true --builtin flood --vary a=1,2 -- {a} '${HOME}' x{2} {}",
             "flood true:a=1 true:a=2",
         ),
         (
@@ -171,6 +171,17 @@ fn mistakes_are_reported_before_running() {
             "already sets `fanout`",
         ),
         ("--builtin sample --vary fanout=2,many", "`many`"),
+        (
+            "--bin true --vary k=1 -- {k} {wait}",
+            "no --vary defines `wait`",
+        ),
+        (
+            "--bin true --vary k=1 --env W=a{w} -- {k}",
+            "no --vary defines `w`",
+        ),
+        ("--builtin hub --only speed", "<SUITE>"),
+        ("glomers/3d --builtin hub --only speed", "unknown test"),
+        ("--bin python3 node.py", "belongs to no option"),
         ("--all --vary fanout=2,3", "cannot be used with"),
         (&huge, "more than 500 contenders"),
         (
@@ -183,4 +194,148 @@ fn mistakes_are_reported_before_running() {
         assert!(refusal.stderr.contains(expected), "{refusal}");
     }
     assert!(!project.path("store").exists());
+}
+
+/// A suite in which `hub:down=…` is cheaper the longer it waits, and must stay below 600 ms.
+const SUITE: &str = r#"
+[defaults]
+workload = "broadcast"
+node-count = 3
+topology = "total"
+latency = "100ms"
+time-limit = "1s"
+rate = 50
+
+[[test]]
+name = "basics"
+
+[[test]]
+name = "speed"
+assert = ["broadcast.stable-latency.max < 600ms", "ops.ok >= baseline"]
+
+[[test]]
+name = "catches the bug"
+expect = "invalid"
+
+[[test]]
+name = "other program"
+builtin = "broken-never-gossip"
+"#;
+
+const SWEEP: &str = "compare ci.toml --builtin hub --seed 1 --vary down=20ms,200ms,900ms";
+
+/// Returns the lines above the table of a comparison.
+fn answer(comparison: &Finished) -> Vec<&str> {
+    let lines = comparison.stdout.lines();
+    lines.take_while(|line| !line.is_empty()).collect()
+}
+
+/// Returns a project whose suite has one more test, with these `options`.
+fn with_test(options: &str) -> Project {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        &format!("{SUITE}[[test]]\nname = 'extra'\n{options}"),
+    );
+    project
+}
+
+#[test]
+fn suite_supplies_the_limits_and_confirms_the_winner() {
+    let project = with_test("seeds = 2");
+    let comparison = project.run(SWEEP);
+    let answer = answer(&comparison);
+    assert!(
+        answer[0].starts_with("hub:down=200ms was the cheapest"),
+        "{comparison}"
+    );
+    assert_eq!(
+        answer[2],
+        "hub:down=200ms passed all 16 runs: 3 in the comparison, 3 in the suite's other tests, \
+         and 10 with fresh seeds."
+    );
+    for seed in [4, 13] {
+        assert!(
+            comparison
+                .stderr
+                .contains(&format!("fresh seeds, seed {seed}:")),
+            "{comparison}"
+        );
+    }
+    assert!(comparison.stdout.contains("  winner  "), "{comparison}");
+
+    let without_limits = project.run(&format!("{SWEEP} --only basics --no-store"));
+    assert!(
+        without_limits.stdout.contains("are unbeaten"),
+        "{without_limits}"
+    );
+    assert!(
+        !without_limits.stderr.contains("confirming"),
+        "{without_limits}"
+    );
+}
+
+#[test]
+fn setting_that_fails_later_gives_way_to_the_next() {
+    let project = with_test("assert = ['broadcast.propagation.time-to-all.max < 300ms']");
+    let comparison = project.run(&format!("{SWEEP} --junit junit.xml"));
+    let answer = answer(&comparison).join("\n");
+    assert!(
+        answer.starts_with("Of the remaining contenders, only hub:down=20ms met"),
+        "{answer}"
+    );
+    let failure = "hub:down=200ms passed the comparison, but failed the test `extra` with seed 4";
+    assert!(answer.contains(failure), "{answer}");
+    assert!(
+        comparison.stdout.contains("  failed later  "),
+        "{comparison}"
+    );
+    assert!(project.read("junit.xml").contains("extra · "));
+
+    let json = project.run(&format!("{SWEEP} --json")).json();
+    let confirmed = [0, 1, 2].map(|row| json["nodes"][row]["confirmed"].clone());
+    assert_eq!(confirmed, [json!(true), json!(false), json!(null)]);
+}
+
+#[test]
+fn three_failures_leave_no_winner() {
+    let comparison = with_test("loss = '100%'\nrecovery = '1s'")
+        .run("compare ci.toml --builtin hub --seed 1 --vary down=20ms,50ms,100ms,200ms --no-store");
+    assert_eq!(comparison.status, 1, "{comparison}");
+    let answer = answer(&comparison);
+    assert_eq!(
+        answer[0],
+        "No setting is recommended, because the best 3 failed in further runs."
+    );
+    assert_eq!(answer.len(), 4, "{comparison}");
+    assert!(
+        answer[1..]
+            .iter()
+            .all(|line| line.contains("`extra` with seed 4: lost"))
+    );
+}
+
+#[test]
+fn unconfirmed_setting_is_not_recommended() {
+    let project = with_test("");
+    for shard in 1..=2 {
+        project.run(&format!("{SWEEP} --shard {shard}/2"));
+    }
+    let lossy = "compare --builtin hop-limit --vary hops=5,6 --time-limit 1 --seed 1 --no-store";
+    for line in ["merge", lossy] {
+        let comparison = project.run(line);
+        assert!(
+            comparison.stdout.starts_with("No setting is recommended"),
+            "{comparison}"
+        );
+    }
+}
+
+#[test]
+fn challenge_supplies_its_timing_and_its_limits() {
+    let line = "compare glomers/3 --builtin hub --time-limit 1 --test-count 1 --no-store --json";
+    let json = Project::new().run(line).json();
+    let spec = &json["tests"][0]["spec"];
+    assert_eq!(spec["maelstrom-timing"], true);
+    assert_eq!(spec["assert"][0], "net.servers.msgs-per-op < 30");
 }

@@ -61,7 +61,7 @@ pub use baseline::{
 };
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
-pub use compare::{Ranking, RankingKind, RankingMetric, Setting};
+pub use compare::{Confirmation, Ranking, RankingKind, RankingMetric, Setting};
 pub use expect::Expectation;
 pub(crate) use file::regression_test;
 pub use file::{SuiteFile, SuiteTest, schema};

@@ -102,7 +102,7 @@ fn missed_limits<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
     })
 }
 
-fn failed_run(run: &RunResult) -> FailedRun<'_> {
+pub(super) fn failed_run(run: &RunResult) -> FailedRun<'_> {
     FailedRun {
         listed: listed_run(run),
         command: &run.command,

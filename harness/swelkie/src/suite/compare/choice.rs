@@ -62,6 +62,18 @@ pub(super) fn leaders<'r, 'a>(
     leaders
 }
 
+/// Returns the first of `nodes` that has the lowest `cost`.
+fn cheapest<'r, 'a>(nodes: &[&'r Contender<'a>], cost: RankingMetric) -> Option<&'r Contender<'a>> {
+    let nodes = nodes.iter().copied();
+    nodes.min_by(|a, b| compare_scores(a, b, cost))
+}
+
+/// Returns `true` if neither the messages nor `metric` tell any of `nodes` from the best one.
+fn are_tied(nodes: &[&Contender], metric: RankingMetric) -> bool {
+    let is_tie = |metric| leaders(nodes, metric).len() == nodes.len();
+    nodes.len() == 1 || (is_tie(RankingMetric::Messages) && is_tie(metric))
+}
+
 /// Returns `true` if `first` beats `second` by messages and by `metric`: it is no worse by either,
 /// and better by one.
 pub(super) fn beats(first: &Contender, second: &Contender, metric: RankingMetric) -> bool {
@@ -110,6 +122,8 @@ pub(super) struct Choice<'r, 'a> {
     /// The eligible contenders that no other beats. It is empty unless they are the answer: the
     /// contenders come from `--vary`, there are no limits, and both metrics were measured.
     pub unbeaten: Vec<&'r Contender<'a>>,
+    /// The contender that a sweep would recommend, which must be [confirmed](super::confirmation).
+    pub candidate: Option<&'r Contender<'a>>,
 }
 
 impl<'a> Ranking<'a> {
@@ -118,7 +132,7 @@ impl<'a> Ranking<'a> {
         // be a way to meet a limit, and to win.
         let reliable = most_reliable(&self.contenders);
         let mut eligible = reliable.clone();
-        eligible.retain(|node| node.meets_limits);
+        eligible.retain(|node| node.meets_limits && !self.is_rejected(node));
 
         // The user is choosing a node that should pass a test, so prefer a valid one to one that
         // loses values, even if it loses too few to be less reliable.
@@ -146,7 +160,17 @@ impl<'a> Ranking<'a> {
             });
         }
 
+        let candidate = match eligible[..] {
+            _ if !self.is_varied => None,
+            [only] => Some(only),
+            _ if self.has_limits() => cheapest(&eligible, self.cost_metric()),
+            // Several unbeaten settings are a trade-off, unless nothing tells them apart.
+            _ if are_tied(&unbeaten, second_metric) => cheapest(&unbeaten, RankingMetric::Messages),
+            _ => None,
+        };
+
         Choice {
+            candidate,
             reliable,
             eligible,
             prefers_valid,
@@ -168,6 +192,14 @@ impl<'a> Ranking<'a> {
             RankingMetric::MaxLatency
         } else {
             RankingMetric::MedianLatency
+        }
+    }
+
+    /// Returns the metric by which the cheapest contender within the limits is chosen.
+    pub(super) fn cost_metric(&self) -> RankingMetric {
+        match self.metric {
+            RankingMetric::Bytes => RankingMetric::Bytes,
+            _ => RankingMetric::Messages,
         }
     }
 

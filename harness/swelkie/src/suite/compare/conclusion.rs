@@ -1,4 +1,4 @@
-//! Writes the conclusion that `swelkie compare` prints above its table, in at most three lines.
+//! Writes the conclusion that `swelkie compare` prints above its table.
 //!
 //! The conclusion says how reliable the most reliable contenders were, which of those was the
 //! cheapest and the fastest, and why the other contenders are ruled out. It names a single winner
@@ -6,7 +6,8 @@
 //! contenders by that metric. A contender is one of the programs or built-in nodes being compared.
 //! With `--assert`, the winner is the cheapest of those contenders that met the limits.
 //! Otherwise, a comparison with `--vary` names the settings that no other beats.
-//! With `--all`, the conclusion normally recommends strategies instead.
+//! A single setting of such a sweep is recommended only once it has been
+//! [confirmed](super::confirmation). With `--all`, the conclusion normally recommends strategies instead.
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity, three_digits};
@@ -43,7 +44,7 @@ const FIRST_CHOICE: &str = "flood-retry";
 /// The answer of a comparison.
 #[derive(Default)]
 pub(super) struct Conclusion {
-    /// At most three lines, of one or two sentences each.
+    /// A few lines, of one or two sentences each.
     pub sentences: Vec<String>,
     /// How to get more runs, if the answer needs them.
     pub advice: Option<String>,
@@ -118,7 +119,9 @@ impl Writer<'_> {
             reliable, eligible, ..
         } = self.choice;
         let has_limits = self.ranking.has_limits();
-        let contenders = if self.choice.prefers_valid {
+        let contenders = if self.ranking.rejected_count() > 0 {
+            "remaining contenders"
+        } else if self.choice.prefers_valid {
             "valid contenders"
         } else if reliable.len() < nodes.len() {
             "most reliable contenders"
@@ -126,8 +129,11 @@ impl Writer<'_> {
             "contenders"
         };
 
-        let mut sentences = Vec::new();
+        let mut sentences = Vec::from_iter(self.explain_no_winner());
         match eligible[..] {
+            // The best of the rest has not been confirmed, so do not name it.
+            _ if self.ranking.has_given_up() => {}
+            [] if self.ranking.rejected_count() > 0 => {}
             [] if reliable.is_empty() => {}
             [] => sentences.push(format!("None of the {contenders} met the limits.")),
             [only] if !has_limits => {
@@ -152,7 +158,44 @@ impl Writer<'_> {
                 sentences.extend(self.name_winners(eligible, among));
             }
         }
+        sentences.extend(self.describe_confirmations());
         sentences.extend(self.describe_others(nodes));
+        sentences
+    }
+
+    /// Says why a sweep recommends no setting, although it had a candidate.
+    fn explain_no_winner(&self) -> Option<String> {
+        let ranking = self.ranking;
+        let has_no_rest = self.choice.eligible.is_empty() && ranking.rejected_count() > 0;
+        let reason = match self.choice.candidate {
+            _ if ranking.has_given_up() || has_no_rest => match ranking.rejected_count() {
+                1 => "the best one failed in further runs".to_owned(),
+                count => format!("the best {count} failed in further runs"),
+            },
+            None => return None,
+            Some(node) if ranking.is_winner(node) => return None,
+            Some(node) if node.outcome == ContenderOutcome::LostValues => {
+                "the best one lost values".to_owned()
+            }
+            Some(_) => "only a whole comparison, without --shard, confirms one".to_owned(),
+        };
+        Some(format!("No setting is recommended, because {reason}."))
+    }
+
+    /// Returns a sentence for each confirmation that has a result, starting with that of the winner.
+    fn describe_confirmations(&self) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for node in &self.ranking.contenders {
+            let Some(confirmation) = self.ranking.confirmation(node) else {
+                continue;
+            };
+            let name = self.names(&[node]);
+            if let Some(failure) = confirmation.describe_failure() {
+                sentences.push(format!("{name} passed the comparison, but {failure}."));
+            } else if confirmation.has_passed() {
+                sentences.insert(0, format!("{name} {}.", confirmation.describe_pass(node)));
+            }
+        }
         sentences
     }
 
@@ -184,9 +227,10 @@ impl Writer<'_> {
     /// Names the cheapest of the `eligible` nodes, which have met the limits, and describes it.
     /// `contenders` says from which contenders they were chosen.
     fn name_cheapest(&mut self, eligible: &[&Contender], contenders: &str) -> [String; 2] {
-        let (metric, superlative) = match self.ranking.metric {
-            RankingMetric::Bytes => (RankingMetric::Bytes, "cheapest in bytes"),
-            _ => (RankingMetric::Messages, "cheapest"),
+        let metric = self.ranking.cost_metric();
+        let superlative = match metric {
+            RankingMetric::Bytes => "cheapest in bytes",
+            _ => "cheapest",
         };
         let leaders = leaders(eligible, metric);
         let Some((&cheapest, rivals)) = leaders.split_first() else {
@@ -413,7 +457,8 @@ impl Writer<'_> {
             ContenderOutcome::Skipped => return Some(Shortfall::Skipped),
             ContenderOutcome::Passed | ContenderOutcome::LostValues => {}
         }
-        if node.is_among(&self.choice.eligible) {
+        // A contender that has failed its confirmation has a sentence of its own.
+        if node.is_among(&self.choice.eligible) || self.ranking.is_rejected(node) {
             return None;
         }
 

@@ -10,7 +10,7 @@ use swelkie_protocol::text::{counted, excerpt, grouped, list, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::page::{Badge, Fact, Page};
 use swelkie_report::shell;
-use swelkie_report::suite::ComparisonParts;
+use swelkie_report::suite::{ComparisonParts, FailedTest};
 use swelkie_report::summary::{self, BAD, Overview, SummaryWriter, UNDECIDED, safe};
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
@@ -98,6 +98,13 @@ impl Ranking<'_> {
                 ))
             })
         });
+        let mut confirmations = self.confirmations().iter();
+        let later_failure = confirmations.find_map(|each| Some((&each.contender, each.failure()?)));
+        if let Some((name, run)) = later_failure {
+            let name = excerpt(name, MAX_NAME_LENGTH);
+            out.fact("failed later", &format!("{name}, {}", run.name()));
+            write_next_command(out, run);
+        }
         if let Some((label, node, run)) = example {
             out.fact(label, &format!("{}, {}", full_name(node), run.name()));
             write_next_command(out, run);
@@ -178,6 +185,22 @@ impl Ranking<'_> {
             }
         }
 
+        for confirmation in self.confirmations() {
+            let (Some(run), Some(description)) =
+                (confirmation.failure(), confirmation.describe_failure())
+            else {
+                continue;
+            };
+            summary.failed.push(FailedTest {
+                name: &confirmation.contender,
+                description,
+                added: None,
+                failure_rate: None,
+                runs: vec![page::failed_run(run)],
+                run_count: 1,
+            });
+        }
+
         let parts = ComparisonParts {
             badge: self.badge(),
             charts: tradeoff::figures(&self.tradeoffs()),
@@ -250,7 +273,7 @@ impl Ranking<'_> {
     }
 
     /// Returns `true` if there are runs, and none is missing.
-    fn is_complete(&self) -> bool {
+    pub(super) fn is_complete(&self) -> bool {
         let counts = Counts::from_runs(self.results.runs());
         counts.total() > 0 && counts.skipped == 0 && self.results.shard_problems.is_empty()
     }
@@ -355,7 +378,8 @@ impl Ranking<'_> {
         // look cheap.
         let nodes = self.contenders.iter();
         let measured = nodes.filter(|node| node.outcome.is_comparable());
-        let rivals = measured.clone().filter(|node| node.meets_limits);
+        let can_win = |node: &Contender| node.meets_limits && !self.is_rejected(node);
+        let rivals = measured.clone().filter(|node| can_win(node));
 
         let point = |node: &Contender| {
             let [value, low, high] = benefit(node)?;
@@ -371,8 +395,7 @@ impl Ranking<'_> {
             Some(tradeoff::Contender {
                 name: self.label(node),
                 suffix,
-                is_beaten: !node.meets_limits
-                    || rivals.clone().any(|rival| beats(rival, node, metric)),
+                is_beaten: !can_win(node) || rivals.clone().any(|rival| beats(rival, node, metric)),
                 cost: node.cost()?.mean.as_f64(),
                 value,
                 low,

@@ -6,6 +6,7 @@
 
 mod choice;
 mod conclusion;
+mod confirmation;
 mod contender;
 mod display;
 mod latency;
@@ -27,6 +28,8 @@ use self::choice::compare_scores;
 use self::contender::{Contender, Spread};
 use self::latency::{LatencySource, MEDIAN};
 use super::{Counts, Results, RunResult, TestCase};
+
+pub use confirmation::Confirmation;
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,6 +113,7 @@ pub struct Ranking<'a> {
     pub results: Results<'a>,
     /// The contenders, in the same order.
     contenders: Vec<Contender<'a>>,
+    confirmations: Vec<Confirmation>,
     metric: RankingMetric,
     kind: RankingKind,
     source: LatencySource,
@@ -139,6 +143,7 @@ impl<'a> Ranking<'a> {
             marks_topology: kind == RankingKind::Comparison && !is_uniform,
             results,
             contenders,
+            confirmations: Vec::new(),
             metric,
             kind,
             source,
@@ -163,7 +168,10 @@ impl<'a> Ranking<'a> {
                 [false, true] => Ordering::Greater,
                 [false, false] => {
                     let [reach_a, reach_b] = [a, b].map(|node| node.reached_all().unwrap_or(1.0));
-                    a.outcome.cmp(&b.outcome).then(reach_b.total_cmp(&reach_a))
+                    a.outcome
+                        .cmp(&b.outcome)
+                        .then(reach_b.total_cmp(&reach_a))
+                        .then(b.meets_limits.cmp(&a.meets_limits))
                 }
             };
             let [served_a, served_b] = [a, b].map(|node| node.sample.served_per_run());
@@ -229,6 +237,7 @@ impl<'a> Ranking<'a> {
             let settings = node.test.settings.iter();
             let settings = settings.map(|each| (each.parameter.clone(), json!(each.value)));
             let mut fields = Map::from_iter(fields(node, self.source));
+            fields.insert("confirmed".to_owned(), self.confirmed_field(node));
             fields.insert("settings".to_owned(), Value::Object(settings.collect()));
             fields
         });
@@ -250,6 +259,7 @@ impl<'a> Ranking<'a> {
         let parameters: Vec<&String> = settings.map(|each| &each.parameter).unique().collect();
         for (index, node) in self.contenders.iter().enumerate() {
             let mut row = fields(node, self.source);
+            row.push(("confirmed".to_owned(), self.confirmed_field(node)));
             row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
             let settings: Vec<(String, Value)> = parameters
                 .iter()

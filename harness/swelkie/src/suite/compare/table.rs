@@ -219,6 +219,10 @@ impl Ranking<'_> {
         for node in nodes {
             let mut row = vec![self.label(node)];
             match self.kind {
+                RankingKind::Comparison if self.is_winner(node) => row.push("winner".to_owned()),
+                RankingKind::Comparison if self.is_rejected(node) => {
+                    row.push("failed later".to_owned());
+                }
                 // A single unbeaten contender is already plain from the conclusion.
                 RankingKind::Comparison if node.is_among(&unbeaten) && unbeaten.len() > 1 => {
                     row.push("unbeaten".to_owned());
@@ -251,7 +255,7 @@ impl Ranking<'_> {
         // Add 1 to each index, because the table has the titles in its first row.
         let failed = nodes
             .iter()
-            .positions(|node| node.outcome == ContenderOutcome::Failed);
+            .positions(|node| node.outcome == ContenderOutcome::Failed || self.is_rejected(node));
         table.failed_rows = failed.map(|index| index + 1).collect();
         self.explain_figures(&mut table, &figures, medium);
         table
