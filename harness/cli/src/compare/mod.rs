@@ -178,6 +178,8 @@ struct Contender {
     origin: Origin,
     /// The values that `--vary` has chosen.
     settings: Vec<Setting>,
+    /// The name without those values, if there are any.
+    varied_node: Option<String>,
 }
 
 impl Contender {
@@ -187,6 +189,7 @@ impl Contender {
             spec,
             origin,
             settings: Vec::new(),
+            varied_node: None,
         }
     }
 }
@@ -243,6 +246,7 @@ fn run_and_report(
     let progress = SuiteProgress::comparison(&suite.title, &suite.tests, flags.quiet);
     let runs = runner.run(SuiteKind::Comparison(arguments.sort, kind), progress)?;
     let mut ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
+    ranking.command = Some(comparison.command(harness));
     comparison.confirm(&mut ranking, &mut runner, flags);
 
     // The table is printed even if the file cannot be written.
@@ -270,6 +274,21 @@ fn write_csv(ranking: &Ranking, file: &OutputFile) -> Result<()> {
     let mut csv = Vec::new();
     ranking.csv(&mut csv)?;
     Ok(file.write(csv)?)
+}
+
+impl Comparison {
+    /// Returns the command line of this process, with the seed if that was not given.
+    fn command(&self, harness: &Harness) -> String {
+        let mut words: Vec<String> = std::env::args_os().skip(1).map(quote).collect();
+        if self.flags.spec.seed.is_none() {
+            let end = std::env::args_os()
+                .skip(1)
+                .take_while(|word| word != "--")
+                .count();
+            words.insert(end, format!("--seed {}", self.suite.tests[0].spec.seed().0));
+        }
+        format!("{} {}", harness.program_name(), words.join(" "))
+    }
 }
 
 impl CompareArguments {
@@ -363,6 +382,7 @@ impl CompareArguments {
                 result => result?,
             };
             test.settings.clone_from(&contender.settings);
+            test.varied_node.clone_from(&contender.varied_node);
             // Take the name from the plan, so that it shows any parameter that planning has added,
             // such as `among=neighbors`.
             if let Some(node) = &plan.spec().builtin {

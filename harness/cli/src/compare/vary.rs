@@ -194,6 +194,7 @@ fn with_settings(template: &Contender, settings: Vec<Setting>, is_alone: bool) -
         name,
         spec,
         origin: template.origin,
+        varied_node: (!settings.is_empty()).then(|| template.name.clone()),
         settings,
     }
 }

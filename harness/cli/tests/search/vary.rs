@@ -264,6 +264,31 @@ fn suite_supplies_the_limits_and_confirms_the_winner() {
     }
     assert!(comparison.stdout.contains("  winner  "), "{comparison}");
 
+    // The page has a panel for the cost and one for the limit, and can be made again.
+    let page = project.read(comparison.fact("report"));
+    let charts: Vec<&str> = page.split("<figure>").skip(1).collect();
+    assert_eq!(charts.len(), 2, "{page}");
+    for chart in &charts {
+        assert!(
+            chart.contains("\ndown in ms\n") && chart.contains("\nhub:down=200ms\n"),
+            "{chart}"
+        );
+    }
+    assert!(charts[0].contains(">winner: hub:down=200ms<"), "{page}");
+    assert!(
+        charts[0].contains("<title>hub:down=900ms: down in ms = 900"),
+        "{page}"
+    );
+    assert!(charts[1].contains(">limit &lt; 600 ms<"), "{page}");
+    assert!(
+        page.contains(">max stable latency &lt; 600 ms</th>"),
+        "{page}"
+    );
+    assert!(
+        page.contains("compare ci.toml --builtin hub --seed 1 --vary"),
+        "{page}"
+    );
+
     let without_limits = project.run(&format!("{SWEEP} --only basics --no-store"));
     assert!(
         without_limits.stdout.contains("are unbeaten"),
@@ -295,6 +320,26 @@ fn setting_that_fails_later_gives_way_to_the_next() {
     let json = project.run(&format!("{SWEEP} --json")).json();
     let confirmed = [0, 1, 2].map(|row| json["nodes"][row]["confirmed"].clone());
     assert_eq!(confirmed, [json!(true), json!(false), json!(null)]);
+}
+
+#[test]
+fn chart_has_the_longest_parameter_on_its_axis_and_a_line_for_each_other_setting() {
+    let project = Project::new();
+    let comparison = project.run(
+        "compare --builtin sample --builtin flood --vary back=yes,no --vary fanout=1,2,3 \
+         --node-count 4 --topology total --time-limit 1 --test-count 1 --seed 1",
+    );
+    let page = project.read(comparison.fact("report"));
+    let cost = page.split("<figure>").nth(1).unwrap();
+    for text in [
+        "\nfanout\n",
+        ">sample, back=yes<",
+        ">sample, back=no<",
+        ">flood<",
+    ] {
+        assert!(cost.contains(text), "{text}: {cost}");
+    }
+    assert!(page.contains("<figcaption>Reliability<"), "{page}");
 }
 
 #[test]

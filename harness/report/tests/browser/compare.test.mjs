@@ -31,11 +31,16 @@ test("page of a comparison shows all columns, and gives each contender one color
   });
 });
 
-test("chart of 30 settings has a tooltip on every point, and no labels that overlap", async () => {
+test("chart of 30 contenders has a tooltip on every point, and no labels that overlap", async () => {
   const store = scratch();
-  const settings = ["--vary", "interval=30ms,50ms,100ms,200ms,400ms", "--vary", "flow=push,pull,push-pull", "--vary", "peer=random,round-robin"];
+  const builtins = [];
+  for (const interval of [30, 50, 100, 200, 400]) {
+    for (const flow of ["push", "pull", "push-pull"]) {
+      for (const peer of ["random", "round-robin"]) builtins.push("--builtin", `full-set:interval=${interval}ms,flow=${flow},peer=${peer}`);
+    }
+  }
   const options = ["--node-count", "9", "--time-limit", "2", "--rate", "20", "--seed", "1", "--store", store, "--keep", "none"];
-  runSwelkie(["compare", "--builtin", "full-set", ...settings, ...options], 0);
+  runSwelkie(["compare", ...builtins, ...options], 0);
 
   await withPage(join(store, "suite/compare-1/report.html"), {}, async (page) => {
     await saveScreenshot(page, "sweep");

@@ -145,6 +145,9 @@ pub struct TestCase {
     /// For a contender of a comparison, the values that `--vary` has given to its parameters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<Setting>,
+    /// For such a contender, the name of its node without those settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub varied_node: Option<String>,
 }
 
 impl TestCase {
@@ -169,6 +172,7 @@ impl TestCase {
             baseline: None,
             baseline_source: None,
             settings: Vec::new(),
+            varied_node: None,
         }
     }
 

@@ -100,6 +100,8 @@ pub(crate) struct Chart {
     labels: Vec<Label>,
     bands: Vec<Band>,
     marks: Vec<Mark>,
+    /// The names of the positions 0, 1, 2 and so on of the x axis, unless it shows numbers.
+    categories: Vec<String>,
 }
 
 /// The text beside a point.
@@ -109,6 +111,8 @@ pub(super) struct Label {
     pub point: Point,
     /// The index of the point's color in the [`PALETTE`].
     pub color: usize,
+    /// `false` if the text appears only in the tooltip.
+    pub is_drawn: bool,
 }
 
 /// A shaded part of the x axis.
@@ -220,6 +224,7 @@ impl Chart {
             labels: Vec::new(),
             bands: Vec::new(),
             marks: Vec::new(),
+            categories: Vec::new(),
         }
     }
 
@@ -241,6 +246,24 @@ impl Chart {
     pub(super) fn with_marks(mut self, marks: Vec<Mark>) -> Chart {
         self.marks = marks;
         self
+    }
+
+    /// Labels the positions 0, 1, 2 and so on of the x axis with `names`.
+    pub(super) fn with_categories(mut self, names: Vec<String>) -> Chart {
+        self.x = Axis::linear(-0.5..names.len() as f64 - 0.5);
+        self.categories = names;
+        self
+    }
+
+    fn x_tick_label(&self, x: f64) -> String {
+        if self.categories.is_empty() {
+            return tick_label(&x);
+        }
+        let is_position = x >= 0.0 && x.fract() == 0.0;
+        match self.categories.get(x as usize) {
+            Some(name) if is_position => name.clone(),
+            _ => String::new(),
+        }
     }
 
     /// Makes both axes linear, and no longer than the points need. There must be a measured point.
@@ -339,7 +362,7 @@ impl Chart {
             .y_desc(self.y.title(&self.y_label))
             .x_labels(MAX_TICKS)
             .y_labels(MAX_TICKS)
-            .x_label_formatter(&tick_label)
+            .x_label_formatter(&|&x| self.x_tick_label(x))
             .y_label_formatter(&tick_label)
             .label_style(FONT)
             .bold_line_style(BLACK.mix(0.15))
@@ -376,7 +399,12 @@ impl Chart {
 
         for label in &self.labels {
             let Point { x, y, .. } = self.clamp(&label.point);
-            anchors.push((label.text.as_str(), chart.backend_coord(&(x, y))));
+            let text = if label.is_drawn {
+                label.text.as_str()
+            } else {
+                ""
+            };
+            anchors.push((text, chart.backend_coord(&(x, y))));
         }
         let places = labels::place(anchors, &chart.plotting_area().get_pixel_range());
         for (label, place) in self.labels.iter().zip(places) {

@@ -28,11 +28,16 @@ pub(super) struct Place {
     pub line: Option<[Pixel; 2]>,
 }
 
-/// Returns the place of each text within `bounds`, or `None` if there is no room for it.
+/// Returns the place of each text within `bounds`, or `None` if it is empty or has no room.
 pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Place>> {
     let mut taken: Vec<Area> = Vec::new();
     let mut places = Vec::new();
     for (index, &(text, point)) in anchors.iter().enumerate() {
+        if text.is_empty() {
+            places.push(None);
+            continue;
+        }
+
         let is_free = |area: &Area| {
             let is_near_other = anchors.iter().enumerate().any(|(other, &(_, (x, y)))| {
                 let around = (x - CLEARANCE..x + CLEARANCE, y - CLEARANCE..y + CLEARANCE);

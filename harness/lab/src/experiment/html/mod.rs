@@ -10,6 +10,7 @@ mod chart;
 mod histogram;
 mod labels;
 mod metrics;
+pub mod panels;
 mod rows;
 mod sampling;
 #[cfg(test)]

@@ -42,6 +42,7 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
             text: name.clone(),
             point: point(performance)?,
             color: PROGRAM_COLOR,
+            is_drawn: true,
         });
     }
     let own: Vec<Point> = labels.iter().map(|label| label.point).collect();
@@ -56,6 +57,7 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
             text: FLOODING.to_owned(),
             point,
             color: FLOODING_COLOR,
+            is_drawn: true,
         };
         labels.insert(1, label);
     }

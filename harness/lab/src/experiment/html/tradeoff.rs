@@ -97,6 +97,7 @@ impl Tradeoff {
             text: format!("{}{}", contender.name, contender.suffix),
             point: contender.point(),
             color: color(contender).unwrap_or(GRAY),
+            is_drawn: true,
         });
 
         let [x_label, y_label] = &self.axes;

@@ -540,7 +540,7 @@ impl Writer<'_> {
 }
 
 impl RankingMetric {
-    fn noun(self, source: LatencySource) -> String {
+    pub(super) fn noun(self, source: LatencySource) -> String {
         match self {
             RankingMetric::Messages => "messages".to_owned(),
             RankingMetric::MedianLatency => source.label(MEDIAN),

@@ -5,9 +5,7 @@ use std::path::Path;
 
 use itertools::Itertools as _;
 use swelkie_checkers::{AnomalyKind, Metric, ViolationKind};
-use swelkie_lab::experiment::html::tradeoff::{self, Tradeoff};
 use swelkie_protocol::text::{counted, excerpt, grouped, list, three_digits};
-use swelkie_protocol::units::percent;
 use swelkie_report::page::{Badge, Fact, Page};
 use swelkie_report::shell;
 use swelkie_report::suite::{ComparisonParts, FailedTest};
@@ -15,10 +13,8 @@ use swelkie_report::summary::{self, BAD, Overview, SummaryWriter, UNDECIDED, saf
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
-use super::choice::beats;
 use super::conclusion::Conclusion;
-use super::contender::{Contender, ContenderOutcome, Spread, reports};
-use super::latency::{LatencySource, MEDIAN};
+use super::contender::{Contender, ContenderOutcome, reports};
 use super::table::Medium;
 use super::{Ranking, RankingMetric};
 use crate::plan::{describe_saturated_sample, ignored_options};
@@ -203,11 +199,14 @@ impl Ranking<'_> {
 
         let parts = ComparisonParts {
             badge: self.badge(),
-            charts: tradeoff::figures(&self.tradeoffs()),
+            charts: self.charts(),
             lossy,
         };
         let mut page = summary.comparison_page(&parts, store);
         page.facts.push(Fact::new("conditions", self.conditions()));
+        if let Some(command) = &self.command {
+            page.facts.push(Fact::command("repeat", command));
+        }
         page
     }
 
@@ -227,49 +226,10 @@ impl Ranking<'_> {
         (!(self.is_complete() && is_decided && is_comparable)).then_some(Badge::Incomplete)
     }
 
-    /// Returns the charts of the page.
-    fn tradeoffs(&self) -> Vec<Tradeoff> {
-        let mut tradeoffs = Vec::new();
-        if self.has_losses() {
-            tradeoffs.push(Tradeoff {
-                title: "Reliability against cost",
-                axes: [self.cost_unit(), "% of values that reached all nodes"].map(str::to_owned),
-                contenders: self.contenders(RankingMetric::Lost, |node| {
-                    let Spread { mean, min, max } = node.reach()?;
-                    Some([mean.as_f64(), min, max].map(|share| share * 100.0))
-                }),
-            });
-        }
-        tradeoffs.push(Tradeoff {
-            title: if self.source == LatencySource::Operations {
-                "Latency against cost, for the operations that succeeded"
-            } else {
-                "Latency against cost, for the values that reached all nodes"
-            },
-            axes: [
-                self.cost_unit().to_owned(),
-                format!("{} in ms", self.source.label(MEDIAN)),
-            ],
-            contenders: self.contenders(RankingMetric::MedianLatency, |node| {
-                let spread = node.measure(RankingMetric::MedianLatency)?;
-                Some([spread.exact()?, spread.min, spread.max])
-            }),
-        });
-        tradeoffs
-    }
-
     /// Returns `true` if the workload spreads values, so that a cost is given per value.
     pub(super) fn spreads_values(&self) -> bool {
         let mut nodes = self.contenders.iter();
         nodes.any(|node| node.messages_per_value.is_some())
-    }
-
-    fn cost_unit(&self) -> &'static str {
-        if self.spreads_values() {
-            "messages per value"
-        } else {
-            "messages per operation"
-        }
     }
 
     /// Returns `true` if there are runs, and none is missing.
@@ -364,45 +324,6 @@ impl Ranking<'_> {
         } else {
             format!("{name} ({})", remarks.join("; "))
         }
-    }
-
-    /// Returns the points of a chart, one for each contender. The cost is the contender's messages.
-    /// `benefit` returns the other coordinate as `[value, low, high]`, and `metric` is the metric
-    /// that this coordinate stands for.
-    fn contenders(
-        &self,
-        metric: RankingMetric,
-        benefit: impl Fn(&Contender) -> Option<[f64; 3]>,
-    ) -> Vec<tradeoff::Contender> {
-        // Leave out the contenders that failed or have no verdict. One that crashed early would
-        // look cheap.
-        let nodes = self.contenders.iter();
-        let measured = nodes.filter(|node| node.outcome.is_comparable());
-        let can_win = |node: &Contender| node.meets_limits && !self.is_rejected(node);
-        let rivals = measured.clone().filter(|node| can_win(node));
-
-        let point = |node: &Contender| {
-            let [value, low, high] = benefit(node)?;
-            // In a chart of latency, also show how many values arrived. A contender that loses
-            // values would otherwise just look cheap and fast.
-            let suffix = match node.reached_all() {
-                _ if !node.meets_limits => " (missed a limit)".to_owned(),
-                Some(share) if share < 1.0 && metric.is_latency() => {
-                    format!(" ({} arrived)", percent(share))
-                }
-                _ => String::new(),
-            };
-            Some(tradeoff::Contender {
-                name: self.label(node),
-                suffix,
-                is_beaten: !can_win(node) || rivals.clone().any(|rival| beats(rival, node, metric)),
-                cost: node.cost()?.mean.as_f64(),
-                value,
-                low,
-                high,
-            })
-        };
-        measured.filter_map(point).collect()
     }
 }
 

@@ -4,6 +4,7 @@
 //! Each metric is reported as the mean, minimum and maximum over a node's runs. A survey of all
 //! strategies also shows what each strategy is good for and which faults it tolerates.
 
+mod charts;
 mod choice;
 mod conclusion;
 mod confirmation;
@@ -111,6 +112,8 @@ pub struct Setting {
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,
+    /// The command that repeats the comparison, if it is known.
+    pub command: Option<String>,
     /// The contenders, in the same order.
     contenders: Vec<Contender<'a>>,
     confirmations: Vec<Confirmation>,
@@ -142,6 +145,7 @@ impl<'a> Ranking<'a> {
             has_simulations: contenders.iter().any(|node| node.test.spec.sim()),
             marks_topology: kind == RankingKind::Comparison && !is_uniform,
             results,
+            command: None,
             contenders,
             confirmations: Vec::new(),
             metric,

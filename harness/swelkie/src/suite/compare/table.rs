@@ -5,12 +5,13 @@ use itertools::Itertools as _;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
-use swelkie_report::summary::safe;
+use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
 use super::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::{Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
+use crate::suite::scorecard::{format_limit, label};
 use crate::suite::table::Table;
 use crate::suite::worst::{TrackedMetric, tracked_metrics};
 use crate::suite::{Counts, TestCase};
@@ -73,10 +74,10 @@ impl Figure {
         }
     }
 
-    /// Returns the title of the column, in two lines.
-    fn title(self, source: LatencySource) -> String {
+    /// Returns the title of the column, in two lines. That of one of the `limits` has more.
+    fn title(self, source: LatencySource, limits: &[TrackedMetric]) -> String {
         let title = match self {
-            Figure::Limit(index) => return format!("worst,\nlimit {}", index + 1),
+            Figure::Limit(index) => return limit_title(&limits[index]),
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
             Figure::MessagesPerValue => "messages\nper value",
             Figure::Metric(RankingMetric::MedianLatency) => {
@@ -131,9 +132,17 @@ impl Figure {
 impl Ranking<'_> {
     /// Returns all columns of numbers, in their order.
     pub(super) fn figures(&self) -> Vec<Figure> {
-        let limits = self.results.suite.first().map(limited_metrics);
-        let limits = (0..limits.unwrap_or_default().len()).map(Figure::Limit);
+        let limits = (0..self.limits().len()).map(Figure::Limit);
         Figure::ALL.into_iter().chain(limits).collect()
+    }
+
+    /// Returns the metric of each limit. All contenders have the same limits.
+    pub(super) fn limits(&self) -> Vec<TrackedMetric> {
+        self.results
+            .suite
+            .first()
+            .map(limited_metrics)
+            .unwrap_or_default()
     }
 
     /// Returns the table for the terminal, which fits [`MAX_WIDTH`] unless it has too many columns.
@@ -159,9 +168,26 @@ impl Ranking<'_> {
             // operation, and its `tolerates` column says which strategies may miss nodes.
             expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
         }
+        if self
+            .limits()
+            .iter()
+            .any(|limit| limit.name == MESSAGES_PER_OPERATION)
+        {
+            expendable.insert(uniform.len(), Figure::Metric(RankingMetric::Messages));
+        }
         expendable.extend(telling);
         expendable.push(Figure::Metric(RankingMetric::MedianLatency));
-        expendable.retain(|&figure| figure != Figure::of(self.metric));
+
+        // Keep the column by which the table is sorted. For messages, that is the one per value.
+        let sorted_by = match self.metric {
+            RankingMetric::Messages
+                if self.kind == RankingKind::Comparison && self.spreads_values() =>
+            {
+                Figure::MessagesPerValue
+            }
+            metric => Figure::of(metric),
+        };
+        expendable.retain(|&figure| figure != sorted_by);
 
         let mut table = self.table(&figures, Medium::Terminal);
         for dropped in expendable {
@@ -181,7 +207,7 @@ impl Ranking<'_> {
         let mut shared = Vec::new();
         for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
             let cell = figure.cell(&self.contenders[0], Medium::Terminal, self.source);
-            let title = figure.title(self.source).replace('\n', " ");
+            let title = figure.title(self.source, &[]).replace('\n', " ");
             shared.extend(cell.map(|cell| format!("{title} {cell}")));
         }
         if !shared.is_empty() {
@@ -246,12 +272,21 @@ impl Ranking<'_> {
             RankingKind::Comparison => &["\ncontender", "\nresult"],
             RankingKind::Survey => &["\ncontender", "\ngood for", "\ntolerates"],
         };
+        let limits = self.limits();
         let titles: Vec<String> = figures
             .iter()
-            .map(|figure| figure.title(self.source))
+            .map(|figure| figure.title(self.source, &limits))
             .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(labels, &titles, &rows);
+
+        // Align the titles at the bottom.
+        let heights = table.rows[0].iter().map(|title| title.lines().count());
+        let height = heights.max().unwrap_or_default();
+        for title in &mut table.rows[0] {
+            title.insert_str(0, &"\n".repeat(height - title.lines().count()));
+        }
+
         // Add 1 to each index, because the table has the titles in its first row.
         let failed = nodes
             .iter()
@@ -264,20 +299,11 @@ impl Ranking<'_> {
     /// Adds the notes that explain the columns with these `figures` to `table`.
     fn explain_figures(&self, table: &mut Table, figures: &[Figure], medium: Medium) {
         let nodes = &self.contenders;
-        let limits = self
-            .results
-            .suite
-            .first()
-            .map(limited_metrics)
-            .unwrap_or_default();
-        for (index, metric) in limits.iter().enumerate() {
-            if figures.contains(&Figure::Limit(index)) {
-                let name = safe(&metric.name);
-                let number = index + 1;
-                table.note(&format!(
-                    "limit {number}: {name}, in the run in which it was worst"
-                ));
-            }
+        if figures
+            .iter()
+            .any(|figure| matches!(figure, Figure::Limit(_)))
+        {
+            table.note("a column with a limit shows the figure of the worst run");
         }
         if figures.contains(&Figure::Successes) {
             table.note("ok ops: the client operations that succeeded in a run");
@@ -379,6 +405,23 @@ impl Ranking<'_> {
     }
 }
 
+/// Returns the title of the column of a limit, such as `max stable latency < 600 ms`, in lines.
+fn limit_title(metric: &TrackedMetric) -> String {
+    const WIDTH: usize = 14;
+
+    let mut lines = vec![String::new()];
+    for piece in label(&metric.name).split_inclusive([' ', '.']) {
+        match lines.last_mut() {
+            Some(line) if line.is_empty() || line.len() + piece.trim_end().len() <= WIDTH => {
+                line.push_str(piece);
+            }
+            _ => lines.push(piece.to_owned()),
+        }
+    }
+    lines.extend(metric.limit.map(format_limit));
+    lines.iter().map(|line| line.trim_end()).join("\n")
+}
+
 /// Breaks `title` after its second word.
 fn two_lines(title: &str) -> String {
     match title.match_indices(' ').nth(1) {
@@ -411,8 +454,8 @@ fn wrap_name(name: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Returns the metric of each limit of `test`. All contenders have the same limits.
-pub(super) fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
+/// Returns the metric of each limit of `test`.
+fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
     let mut metrics = tracked_metrics(&test.spec);
     metrics.retain(|metric| metric.limit.is_some());
     metrics

@@ -1,0 +1,305 @@
+//! The charts on the page of `swelkie compare`. A sweep is plotted against its parameter, and any
+//! other comparison as a trade-off against the cost.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use itertools::Itertools as _;
+use maud::Markup;
+use swelkie_checkers::Metric;
+use swelkie_checkers::assertion::{Limit, Operand};
+use swelkie_lab::experiment::html::panels::{self, Line, Measurement, Panel, Parameter, Standing};
+use swelkie_lab::experiment::html::tradeoff::{self, Tradeoff};
+use swelkie_protocol::text::short;
+use swelkie_protocol::units::{parse_duration, parse_percent, percent};
+
+use super::choice::beats;
+use super::contender::{Contender, Spread};
+use super::latency::{LatencySource, MEDIAN};
+use super::{Ranking, RankingMetric};
+use crate::suite::scorecard::{format_limit, label};
+use crate::suite::{Setting, TestCase};
+
+/// The parameter of a sweep that has the most values, and against which the figures are plotted.
+struct SweepAxis<'a> {
+    name: &'a str,
+    /// Each value as the user wrote it, with its position on the axis.
+    positions: Vec<(&'a str, f64)>,
+    parameter: Parameter,
+}
+
+impl<'a> SweepAxis<'a> {
+    /// Returns the axis for `tests`, or `None` if no parameter has several values.
+    fn choose(tests: &'a [TestCase]) -> Option<SweepAxis<'a>> {
+        let settings = tests.iter().flat_map(|test| &test.settings);
+        let names = settings.clone().map(|setting| setting.parameter.as_str());
+        let parameters = names.unique().map(|name| {
+            let own = settings.clone().filter(|setting| setting.parameter == name);
+            let values: Vec<&str> = own.map(|setting| setting.value.as_str()).unique().collect();
+            (name, values)
+        });
+        let (name, values) = parameters.min_by_key(|(_, values)| Reverse(values.len()))?;
+        if values.len() < 2 {
+            return None;
+        }
+
+        let mut parameter = Parameter {
+            label: short(name),
+            categories: Vec::new(),
+        };
+        let positions = if let Some((unit, numbers)) = parse_numbers(&values) {
+            parameter.label += unit;
+            numbers
+        } else {
+            parameter.categories = values.iter().map(short).collect();
+            (0..values.len()).map(|index| index as f64).collect()
+        };
+        Some(SweepAxis {
+            name,
+            positions: values.into_iter().zip(positions).collect(),
+            parameter,
+        })
+    }
+
+    /// Returns the position of `test`, or `None` if it does not take the parameter.
+    fn position(&self, test: &TestCase) -> Option<f64> {
+        let setting = test
+            .settings
+            .iter()
+            .find(|each| each.parameter == self.name)?;
+        let mut positions = self.positions.iter();
+        let (_, position) = positions.find(|(value, _)| *value == setting.value)?;
+        Some(*position)
+    }
+
+    /// Returns the name of the line that `test` belongs to: its node, and its other settings.
+    fn line_name(&self, test: &TestCase) -> String {
+        if test.settings.is_empty() {
+            return short(&test.name);
+        }
+        let others = test
+            .settings
+            .iter()
+            .filter(|each| each.parameter != self.name);
+        let others = others.map(|Setting { parameter, value }| format!("{parameter}={value}"));
+        let parts = test.varied_node.iter().cloned().chain(others);
+        parts.map(short).join(", ")
+    }
+}
+
+/// Returns `values` as numbers, with the words for their unit, if they are all of one kind.
+fn parse_numbers(values: &[&str]) -> Option<(&'static str, Vec<f64>)> {
+    type Parser = fn(&str) -> Option<f64>;
+    const KINDS: [(&str, Parser); 3] = [
+        ("", |text| {
+            text.parse().ok().filter(|number: &f64| number.is_finite())
+        }),
+        (" in ms", |text| {
+            Some(parse_duration(text, None).ok()?.as_secs_f64() * 1e3)
+        }),
+        (" in %", |text| Some(parse_percent(text)? * 100.0)),
+    ];
+    KINDS.into_iter().find_map(|(unit, parse)| {
+        let numbers: Option<Vec<f64>> = values.iter().map(|value| parse(value)).collect();
+        Some((unit, numbers?))
+    })
+}
+
+/// Returns the words for the unit in which a figure with this `limit` is plotted, and the factor
+/// that converts [`Metric::as_f64`] to that unit.
+fn unit_of(limit: Limit) -> (&'static str, f64) {
+    match limit.operand() {
+        Operand::Plain(_) => ("", 1.0),
+        Operand::Percent(_) => (" in %", 100.0),
+        Operand::Time(_) => (" in ms", 1.0),
+    }
+}
+
+impl Ranking<'_> {
+    /// Renders the charts of the page.
+    pub(super) fn charts(&self) -> Vec<Markup> {
+        match SweepAxis::choose(self.results.suite) {
+            Some(axis) => panels::figures(&axis.parameter, &self.panels(&axis)),
+            None => tradeoff::figures(&self.tradeoffs()),
+        }
+    }
+
+    /// Returns a panel for the cost, and one for each limit. Without limits, the second panel shows
+    /// the metric that is weighed against the cost.
+    fn panels(&self, axis: &SweepAxis) -> Vec<Panel> {
+        let mut panels = vec![Panel {
+            title: "Cost".to_owned(),
+            y_label: self.cost_unit().to_owned(),
+            lines: self.lines(axis, 1.0, Contender::cost),
+            limit: None,
+        }];
+
+        for metric in self.limits() {
+            let Some(limit) = metric.limit else { continue };
+            let (unit, scale) = unit_of(limit);
+            let height = match limit.operand() {
+                Operand::Plain(number) | Operand::Percent(number) => number * scale,
+                Operand::Time(nanos) => Metric::Duration(nanos as u64).as_f64(),
+            };
+            let name = label(&metric.name);
+            panels.push(Panel {
+                title: format!("Limit on {name}, in the worst run"),
+                y_label: format!("{name}{unit}"),
+                lines: self.lines(axis, scale, |node| {
+                    Spread::of([metric.worst(node.runs)?.value].into_iter())
+                }),
+                limit: Some((format!("limit {}", format_limit(limit)), height)),
+            });
+        }
+        if panels.len() == 1 {
+            let metric = self.choice().second_metric;
+            let (title, unit) = if metric.is_latency() {
+                ("Latency", " in ms")
+            } else {
+                ("Size", " per operation")
+            };
+            panels.push(Panel {
+                title: title.to_owned(),
+                y_label: format!("{}{unit}", metric.noun(self.source)),
+                lines: self.lines(axis, 1.0, |node| node.measure(metric)),
+                limit: None,
+            });
+        }
+
+        if self.has_losses() {
+            panels.push(Panel {
+                title: "Reliability".to_owned(),
+                y_label: "% of values that reached all nodes".to_owned(),
+                lines: self.lines(axis, 100.0, Contender::reach),
+                limit: None,
+            });
+        }
+        panels
+    }
+
+    /// Returns the lines of a panel that shows `figure`, multiplied by `scale`.
+    fn lines<'r>(
+        &'r self,
+        axis: &SweepAxis,
+        scale: f64,
+        figure: impl Fn(&'r Contender<'r>) -> Option<Spread>,
+    ) -> Vec<Line> {
+        let mut measurements = BTreeMap::<String, Vec<Measurement>>::new();
+        // Leave out the contenders that failed or have no verdict. One that crashed early would
+        // look cheap.
+        for node in self
+            .contenders
+            .iter()
+            .filter(|node| node.outcome.is_comparable())
+        {
+            let Some(spread) = figure(node).filter(|spread| spread.is_known()) else {
+                continue;
+            };
+
+            // Plot a range at its upper end, which must meet a limit, if it has one.
+            let [low, high] = spread.mean.ends();
+            let y = if high.is_finite() { high } else { low };
+            let standing = if self.is_winner(node) {
+                Standing::Winner
+            } else if self.is_rejected(node) {
+                Standing::Rejected
+            } else {
+                Standing::Other
+            };
+            let line = measurements.entry(axis.line_name(node.test)).or_default();
+            line.push(Measurement {
+                x: axis.position(node.test),
+                y: y * scale,
+                bar: [spread.min * scale, spread.max * scale],
+                name: self.label(node),
+                standing,
+            });
+        }
+
+        // Keep the order of the command line, which is the same for all panels.
+        let names = self.results.suite.iter().map(|test| axis.line_name(test));
+        let lines = names.unique().map(|name| Line {
+            measurements: measurements.remove(&name).unwrap_or_default(),
+            name,
+        });
+        lines.collect()
+    }
+
+    /// Returns the charts of a comparison that is not a sweep.
+    fn tradeoffs(&self) -> Vec<Tradeoff> {
+        let mut tradeoffs = Vec::new();
+        if self.has_losses() {
+            tradeoffs.push(Tradeoff {
+                title: "Reliability against cost",
+                axes: [self.cost_unit(), "% of values that reached all nodes"].map(str::to_owned),
+                contenders: self.contenders(RankingMetric::Lost, |node| {
+                    let Spread { mean, min, max } = node.reach()?;
+                    Some([mean.as_f64(), min, max].map(|share| share * 100.0))
+                }),
+            });
+        }
+        tradeoffs.push(Tradeoff {
+            title: if self.source == LatencySource::Operations {
+                "Latency against cost, for the operations that succeeded"
+            } else {
+                "Latency against cost, for the values that reached all nodes"
+            },
+            axes: [
+                self.cost_unit().to_owned(),
+                format!("{} in ms", self.source.label(MEDIAN)),
+            ],
+            contenders: self.contenders(RankingMetric::MedianLatency, |node| {
+                let spread = node.measure(RankingMetric::MedianLatency)?;
+                Some([spread.exact()?, spread.min, spread.max])
+            }),
+        });
+        tradeoffs
+    }
+
+    fn cost_unit(&self) -> &'static str {
+        if self.spreads_values() {
+            "messages per value"
+        } else {
+            "messages per operation"
+        }
+    }
+
+    /// Returns the points of a chart, one for each contender. The cost is the contender's messages.
+    /// `benefit` returns the other coordinate as `[value, low, high]`, and `metric` is the metric
+    /// that this coordinate stands for.
+    fn contenders(
+        &self,
+        metric: RankingMetric,
+        benefit: impl Fn(&Contender) -> Option<[f64; 3]>,
+    ) -> Vec<tradeoff::Contender> {
+        // Leave out the contenders that failed or have no verdict. One that crashed early would
+        // look cheap.
+        let nodes = self.contenders.iter();
+        let measured = nodes.filter(|node| node.outcome.is_comparable());
+        let can_win = |node: &Contender| node.meets_limits && !self.is_rejected(node);
+        let rivals = measured.clone().filter(|node| can_win(node));
+
+        let point = |node: &Contender| {
+            let [value, low, high] = benefit(node)?;
+            // In a chart of latency, also show how many values arrived. A contender that loses
+            // values would otherwise just look cheap and fast.
+            let suffix = match node.reached_all() {
+                _ if !node.meets_limits => " (missed a limit)".to_owned(),
+                Some(share) if share < 1.0 && metric.is_latency() => {
+                    format!(" ({} arrived)", percent(share))
+                }
+                _ => String::new(),
+            };
+            Some(tradeoff::Contender {
+                name: self.label(node),
+                suffix,
+                is_beaten: !can_win(node) || rivals.clone().any(|rival| beats(rival, node, metric)),
+                cost: node.cost()?.mean.as_f64(),
+                value,
+                low,
+                high,
+            })
+        };
+        measured.filter_map(point).collect()
+    }
+}
