@@ -176,7 +176,9 @@ impl Arrivals {
             }
             self.is_corrected = true;
             // A restart in between would explain why the value was missing.
-            if let Some(read) = read.filter(|_| earlier >= started) {
+            if let Some(read) = read
+                && earlier >= started
+            {
                 self.longest_delay = self.longest_delay.max(read.lacked - earlier);
             }
         }
@@ -262,9 +264,10 @@ impl Arrivals {
     /// Returns the first delivery of `value` to each incarnation of `node` that got it, in order.
     pub(super) fn deliveries(&self, value: ValueId, node: usize) -> impl Iterator<Item = Nanos> {
         let several = self.by_incarnation.get(&self.cell(value, node));
-        let only = self
-            .first_arrival(value, node)
-            .filter(|_| several.is_none());
+        let only = match several {
+            Some(_) => None,
+            None => self.first_arrival(value, node),
+        };
         several.into_iter().flatten().copied().chain(only)
     }
 

@@ -143,8 +143,10 @@ fn follow_values(
         }
     });
 
-    let gap = set_full::read_gap(run.workload.name(), &found.metrics).filter(|_| has_reads);
-    let gap = gap.unwrap_or(Nanos::MAX);
+    let gap = match set_full::read_gap(run.workload.name(), &found.metrics) {
+        Some(gap) if has_reads => gap,
+        _ => Nanos::MAX,
+    };
     set_full::bound_latencies(found, gap, |value| last_doubts[value as usize]);
 
     Times {
