@@ -139,7 +139,7 @@ pub struct Page {
     pub badge: Option<Badge>,
     /// A short name for what was tested, such as `broadcast on ./my-node`.
     pub subject: String,
-    /// The result in one sentence. A comparison has one sentence per line.
+    /// The result in one sentence. A suite or a comparison can have several, one on each line.
     pub headline: String,
     /// The parameters that the header lists.
     pub facts: Vec<Fact>,
@@ -221,6 +221,11 @@ impl Page {
     fn header(&self) -> Markup {
         // An experiment's answer is too long for a heading, so its question takes that place.
         let is_experiment = self.kind == PageKind::Experiment;
+        let (answer, further) = match self.kind {
+            PageKind::Suite | PageKind::Comparison => self.headline.split_once('\n'),
+            _ => None,
+        }
+        .unwrap_or((&self.headline, ""));
         html! {
             p.masthead {
                 strong { "Swelkie" } " "
@@ -231,12 +236,11 @@ impl Page {
                 @if let Some(badge) = self.badge { (badge.render()) " " }
                 @if is_experiment {
                     (safe_line(&self.subject))
-                } @else if self.kind == PageKind::Comparison {
-                    @for line in self.headline.lines() { span.headline { (safe_line(line)) } }
                 } @else {
-                    span.headline { (safe_line(&self.headline)) }
+                    span.headline { (safe_line(answer)) }
                 }
             }
+            @for line in further.lines() { p.prose.headline { (with_code(&safe_line(line))) } }
             @if is_experiment { p.prose.headline { (with_code(&safe_line(&self.headline))) } }
             (facts(&self.facts))
         }
