@@ -46,9 +46,15 @@ impl SaveFlag {
 /// Writes `baseline` to `file`, or says why the file stays as it is.
 pub(crate) fn save(
     file: &OutputFile,
-    baseline: Result<Baseline, Unfit>,
+    mut baseline: Result<Baseline, Unfit>,
     arguments: &RunnerArguments,
 ) -> Result<()> {
+    if file.has_earlier_output()
+        && let Ok(earlier) = Baseline::read(file.path())
+    {
+        baseline = baseline.and_then(|new| new.may_replace(&earlier).map(|()| new));
+    }
+
     let path = quote(file.path());
     match baseline {
         _ if arguments.shard.is_some() => terminal::note(&format!(

@@ -229,6 +229,18 @@ pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Result<Ha
         ));
     }
 
+    if run
+        .report
+        .baseline
+        .as_ref()
+        .is_some_and(|changes| !changes.meets_limits())
+    {
+        terminal::note(
+            "the stored run did not meet a limit that refers to a baseline, but this command repeats \
+             the run without that limit",
+        );
+    }
+
     let (restored, replaced) = swelkie::internal::stored_harness(&run.report, harness);
     if !replaced.is_empty() {
         terminal::warn(&format!(

@@ -100,7 +100,7 @@ pub enum LimitOutcome {
     Missed,
     /// A mean is a range, of which only one end meets the limit.
     Undecided,
-    /// A run is missing, has failed or lacks the figure.
+    /// A run is missing, has failed, has refused more values, or lacks the figure.
     Unchecked,
 }
 

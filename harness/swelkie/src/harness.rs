@@ -118,6 +118,11 @@ impl Harness {
     #[must_use]
     #[doc(hidden)]
     pub fn format_command(&self, spec: &RunSpec) -> String {
+        self.format_command_with(spec, Vec::new())
+    }
+
+    /// Like [`Harness::format_command`], with further `flags`, which are quoted already.
+    pub(crate) fn format_command_with(&self, spec: &RunSpec, mut flags: Vec<String>) -> String {
         let mut spec = spec.clone();
         if spec.sim() {
             let mut variables = self.added_variables(&spec);
@@ -127,18 +132,17 @@ impl Harness {
 
         // `maelstrom test` has other defaults than the command that may have planned this run, such
         // as `maelstrom suite`. Give the number of nodes, and turn off what the run did not use.
-        let mut switched_off = Vec::new();
         if is_maelstrom_alias(&self.program) {
             if !spec.specifies_nodes() {
                 spec.node_count = Some(spec.nodes().len());
             }
             for (key, switch) in maelstrom_switches(&mut spec) {
                 if *switch != Some(true) {
-                    switched_off.push(key);
+                    flags.push(format!("{key}=false"));
                 }
             }
         }
-        test_command(&self.program_name(), &switched_off, &spec)
+        test_command(&self.program_name(), &flags, &spec)
     }
 
     /// Returns the variables that the simulated programs of `spec` inherit from this harness, but
@@ -189,17 +193,13 @@ pub(crate) fn container_command(spec: &RunSpec) -> String {
     test_command(SWELKIE_IN_CONTAINER, &[], spec)
 }
 
-/// Returns the command for `spec`, given the shell words that start `swelkie`, and the switches that
-/// must be turned off.
-fn test_command(swelkie: &str, switched_off: &[Key], spec: &RunSpec) -> String {
+/// Returns the command for `spec`, given the shell words that start `swelkie`, and further `flags`.
+fn test_command(swelkie: &str, flags: &[String], spec: &RunSpec) -> String {
     let mut reproducible = spec.reproducible();
     reproducible.seed = Some(spec.seed());
     let arguments = reproducible.to_arguments().iter().map(quote).join(" ");
-    let negations = switched_off
-        .iter()
-        .map(|key| format!(" {key}=false"))
-        .join("");
-    let command = format!("{swelkie} test{negations} {arguments}");
+    let flags = flags.iter().map(|flag| format!(" {flag}")).join("");
+    let command = format!("{swelkie} test{flags} {arguments}");
 
     match &spec.faults {
         // Pipe the schedule into the command. A run without a store has no file that the command

@@ -1,4 +1,4 @@
-//! Runs the further tests that confirm the winner of a sweep.
+//! Runs the further tests that confirm the winner of a sweep, or of a comparison by a suite.
 
 use anyhow::{Context as _, Result};
 use swelkie::internal::Plan;
@@ -16,11 +16,7 @@ const FRESH_SEEDS: u64 = 10;
 impl Comparison {
     /// Checks that the further tests can run, so that a mistake in them does not waste the sweep.
     pub(super) fn check_confirmation(&self) -> Result<()> {
-        let mut contenders = self.suite.tests.iter();
-        let Some(contender) = contenders.find(|test| !test.settings.is_empty()) else {
-            return Ok(());
-        };
-        for test in self.further_tests(contender, 0) {
+        for test in self.further_tests(&self.suite.tests[0], 0) {
             Plan::with_harness(&test.spec_with_seed(0), &test.harness)
                 .with_context(|| format!("cannot run test `{}`", test.name.escape_debug()))
                 .map_err(usage_error)?;

@@ -247,6 +247,7 @@ fn run_and_report(
     let runs = runner.run(SuiteKind::Comparison(arguments.sort, kind), progress)?;
     let mut ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
     ranking.command = Some(comparison.command(harness));
+    ranking.confirms_winner |= arguments.suite.is_some() && !arguments.all;
     comparison.confirm(&mut ranking, &mut runner, flags);
 
     // The table is printed even if the file cannot be written.

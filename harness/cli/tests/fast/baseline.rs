@@ -230,6 +230,16 @@ fn only_run_fails_with_its_limit() {
     assert!(project.path().join("store/latest/history.jsonl").exists());
     let report: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
     assert_eq!(report["validity"], "invalid");
+
+    assert_says(
+        &project.run(254, "shrink"),
+        "repeats the run without that limit",
+    );
+    let arguments = common::printed_arguments(report["run"]["command"].as_str().unwrap());
+    assert_eq!(
+        common::swelkie(project.path(), &arguments).status.code(),
+        Some(1)
+    );
 }
 
 #[test]
@@ -482,6 +492,13 @@ fn baseline_is_replaced_only_by_a_complete_result_within_its_limits() {
     assert_says(&output, "base.json was not written, because a limit");
     project.run(0, &format!("{line} --shard 1/2 --store parts"));
     project.run(2, "merge parts --save-baseline base.json");
+    let output = project.run(0, &format!("{line} --only cost"));
+    assert_says(&output, "it has tests that did not run now");
+    let output = project.run(
+        1,
+        "suite ci.toml --builtin broken-never-gossip --save-baseline base.json",
+    );
+    assert_says(&output, "a run has failed");
     assert_eq!(project.read("base.json"), before);
 
     // Without `--baseline`, the user accepts the regression.
@@ -527,6 +544,27 @@ fn result_that_missed_its_limits_is_no_baseline() {
             "did not meet the limits that refer to its own baseline",
         );
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_that_refuses_values_is_neither_better_nor_within_a_limit_on_its_cost() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    let line = "test -w broadcast --sim --node-count 2 --time-limit 2 --rate 50 --seed 1 \
+                --stress-count 2 --assert 'net.servers.msgs-per-op <= baseline'";
+    project.run(
+        0,
+        &format!("{line} --builtin flood --save-baseline base.json"),
+    );
+
+    let summary = project.run(
+        2,
+        &format!("{line} --baseline base.json --bin python3 -- picky.py"),
+    );
+    assert_says(&summary, "Fewer operations succeeded");
+    assert_says(&summary, "Limit undecided");
+    assert!(!summary.contains("Better"), "{summary}");
 }
 
 #[test]

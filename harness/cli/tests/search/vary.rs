@@ -323,6 +323,21 @@ fn setting_that_fails_later_gives_way_to_the_next() {
 }
 
 #[test]
+fn suite_confirms_a_winner_without_a_sweep_too() {
+    let comparison = with_test("loss = '50%'")
+        .run("compare ci.toml --builtin flood --builtin flood-retry --seed 1 --no-store");
+    let answer = answer(&comparison).join("\n");
+    assert!(
+        answer.starts_with("Of the remaining contenders, only flood-retry"),
+        "{comparison}"
+    );
+    assert!(
+        answer.contains("flood passed the comparison, but failed"),
+        "{comparison}"
+    );
+}
+
+#[test]
 fn chart_has_the_longest_parameter_on_its_axis_and_a_line_for_each_other_setting() {
     let project = Project::new();
     let comparison = project.run(

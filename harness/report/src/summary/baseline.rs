@@ -121,10 +121,13 @@ fn limit_sentences(test: &TestChanges, about: &str) -> Vec<String> {
     }
 
     for (outcome, reason) in [
-        (LimitOutcome::Undecided, "only one end of a range meets it"),
+        (
+            LimitOutcome::Undecided,
+            "only one end of a range meets it (a higher --rate narrows the range)",
+        ),
         (
             LimitOutcome::Unchecked,
-            "a run has failed, is missing or lacks the figure",
+            "a run has failed, refused values, is missing or lacks the figure",
         ),
     ] {
         let limits = test.limits.iter().filter(|limit| limit.outcome == outcome);

@@ -105,9 +105,13 @@ impl RunFigures {
 
     /// Looks up a run among `runs`, which must be sorted by seed and repetition.
     pub(super) fn find(runs: &[RunFigures], seed: u64, repetition: u32) -> Option<&RunFigures> {
-        let index =
-            runs.binary_search_by_key(&(seed, repetition), |run| (run.seed, run.repetition));
-        Some(&runs[index.ok()?])
+        Some(&runs[RunFigures::position(runs, seed, repetition)?])
+    }
+
+    /// Like [`RunFigures::find`], but returns the index of the run.
+    pub(super) fn position(runs: &[RunFigures], seed: u64, repetition: u32) -> Option<usize> {
+        runs.binary_search_by_key(&(seed, repetition), |run| (run.seed, run.repetition))
+            .ok()
     }
 
     /// Returns the share of the operations that succeeded, including those whose correct answer is

@@ -4,6 +4,7 @@
 //! the mean over a test's seeds. No run knows it, and only the test as a whole can miss it.
 
 use swelkie_checkers::assertion::{Assertion, Margin};
+use swelkie_checkers::catalog::{Source, describe};
 use swelkie_checkers::{Metric, Validity};
 use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_store::baseline::{LimitCheck, LimitOutcome};
@@ -106,10 +107,11 @@ pub(super) fn check(
         return check;
     };
 
+    let is_cost_or_time = describe(name).source != Source::Other;
     check.outcome = match margin.judge(baseline, current) {
         Validity::Invalid => LimitOutcome::Missed,
-        // Nodes that fail, for example by losing values, can look cheap and fast.
-        _ if !new.is_sound => LimitOutcome::Unchecked,
+        // Nodes that lose or refuse values can look cheap and fast.
+        _ if !new.is_sound || (is_cost_or_time && new.refuses_more(old)) => LimitOutcome::Unchecked,
         Validity::Unknown => LimitOutcome::Undecided,
         Validity::Valid => {
             check.outcome = LimitOutcome::Met;

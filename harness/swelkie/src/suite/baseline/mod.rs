@@ -151,7 +151,7 @@ enum Mismatch {
     Figure { metric: String, seed: u64 },
     #[error(
         "the baseline had another kind of recovery, which changes {0}\n\
-         help: the limits and --recovery-fixed choose that kind; with the same ones, {REMAKE}"
+         help: adding a limit can change that kind; with the limits that you have now, {REMAKE}"
     )]
     Recovery(String),
 }

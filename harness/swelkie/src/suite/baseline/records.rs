@@ -8,6 +8,7 @@ use std::path::Path;
 
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_report::render::REPORT;
+use swelkie_report::shell::quote;
 use swelkie_report::summary::baseline::describe_limits;
 use swelkie_spec::Keep;
 use swelkie_store::ExitStatus;
@@ -51,6 +52,13 @@ pub fn judge_only_run(test: &TestCase, report: &mut Report) -> io::Result<()> {
             .anomalies
             .push(Anomaly::new(AnomalyKind::Assertion, text));
         keep_records(test, report);
+
+        // The run alone is valid, so its failure needs the baseline to be reproduced.
+        let mut spec = report.spec.clone();
+        spec.assert.clone_from(&test.spec.assert);
+        let source = test.baseline_source.iter();
+        let flags = source.map(|path| format!("--baseline {}", quote(path)));
+        report.run.command = test.harness.format_command_with(&spec, flags.collect());
     }
     report.baseline = Some(summarize(test, vec![changes]));
     discard_records(report)

@@ -23,6 +23,12 @@ pub enum Unfit {
     /// A limit that refers to the earlier baseline was missed or undecided.
     #[error("a limit that refers to the baseline is missed or undecided")]
     MissedLimit,
+    /// The results would replace a baseline, although the nodes did not do their job.
+    #[error("a run has failed; to replace the baseline anyway, delete it first")]
+    Failed,
+    /// The results would replace a baseline that has tests which the command has left out.
+    #[error("it has tests that did not run now; to replace it anyway, delete it first")]
+    Partial,
 }
 
 impl Baseline {
@@ -59,6 +65,24 @@ impl Baseline {
             changes: None,
             source: String::new(),
         })
+    }
+
+    /// Checks that nothing of value is lost if this baseline replaces the `earlier` one.
+    ///
+    /// # Errors
+    /// Returns an error if a run has newly failed, or if tests of `earlier` were left out.
+    pub fn may_replace(&self, earlier: &Baseline) -> Result<(), Unfit> {
+        // A test that is meant to catch a bug has anomalies in both.
+        let is_sound = |test: &EarlierTest| test.runs.iter().all(RunFigures::is_sound);
+        for old in &earlier.tests {
+            let mut tests = self.tests.iter();
+            match tests.find(|test| test.name == old.name) {
+                Some(new) if is_sound(old) && !is_sound(new) => return Err(Unfit::Failed),
+                None if self.partial => return Err(Unfit::Partial),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Saves `results` in the `directory` of their page, so that it can serve as a baseline.

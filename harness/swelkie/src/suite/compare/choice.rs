@@ -122,7 +122,7 @@ pub(super) struct Choice<'r, 'a> {
     /// The eligible contenders that no other beats. It is empty unless they are the answer: the
     /// contenders come from `--vary`, there are no limits, and both metrics were measured.
     pub unbeaten: Vec<&'r Contender<'a>>,
-    /// The contender that a sweep would recommend, which must be [confirmed](super::confirmation).
+    /// The contender that would be recommended, if it must be [confirmed](super::confirmation).
     pub candidate: Option<&'r Contender<'a>>,
 }
 
@@ -161,7 +161,7 @@ impl<'a> Ranking<'a> {
         }
 
         let candidate = match eligible[..] {
-            _ if !self.is_varied => None,
+            _ if !self.confirms_winner => None,
             [only] => Some(only),
             _ if self.has_limits() => cheapest(&eligible, self.cost_metric()),
             // Several unbeaten settings are a trade-off, unless nothing tells them apart.

@@ -160,10 +160,17 @@ impl Writer<'_> {
         }
         sentences.extend(self.describe_confirmations());
         sentences.extend(self.describe_others(nodes));
+        if self.choice.unbeaten.len() > 1 && self.choice.candidate.is_none() {
+            sentences.push(
+                "No further runs have confirmed this. To get one confirmed setting, add a limit \
+                 with --assert."
+                    .to_owned(),
+            );
+        }
         sentences
     }
 
-    /// Says why a sweep recommends no setting, although it had a candidate.
+    /// Says why nothing is recommended, although there was a candidate.
     fn explain_no_winner(&self) -> Option<String> {
         let ranking = self.ranking;
         let has_no_rest = self.choice.eligible.is_empty() && ranking.rejected_count() > 0;
@@ -177,9 +184,20 @@ impl Writer<'_> {
             Some(node) if node.outcome == ContenderOutcome::LostValues => {
                 "the best one lost values".to_owned()
             }
-            Some(_) => "only a whole comparison, without --shard, confirms one".to_owned(),
+            Some(node) if !ranking.is_complete() || ranking.confirmation(node).is_some() => {
+                "not all runs have finished".to_owned()
+            }
+            Some(_) if ranking.results.exit_status.is_interrupted() => {
+                "the comparison was interrupted".to_owned()
+            }
+            Some(_) => "a comparison in shards confirms none".to_owned(),
         };
-        Some(format!("No setting is recommended, because {reason}."))
+        let noun = if ranking.is_varied {
+            "setting"
+        } else {
+            "contender"
+        };
+        Some(format!("No {noun} is recommended, because {reason}."))
     }
 
     /// Returns a sentence for each confirmation that has a result, starting with that of the winner.

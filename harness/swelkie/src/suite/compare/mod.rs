@@ -114,6 +114,8 @@ pub struct Ranking<'a> {
     pub results: Results<'a>,
     /// The command that repeats the comparison, if it is known.
     pub command: Option<String>,
+    /// `true` if a single winner must be confirmed before it is recommended, as in a sweep.
+    pub confirms_winner: bool,
     /// The contenders, in the same order.
     contenders: Vec<Contender<'a>>,
     confirmations: Vec<Confirmation>,
@@ -146,6 +148,7 @@ impl<'a> Ranking<'a> {
             marks_topology: kind == RankingKind::Comparison && !is_uniform,
             results,
             command: None,
+            confirms_winner: is_varied,
             contenders,
             confirmations: Vec::new(),
             metric,

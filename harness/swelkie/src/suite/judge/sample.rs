@@ -22,8 +22,8 @@ pub(in crate::suite) struct Sample {
     pub acknowledged: Proportion,
     /// The share of the acknowledged values that reached all nodes, if every run has measured it.
     pub reach: Option<Proportion>,
-    /// The share of the operations that the nodes served.
-    served: Proportion,
+    /// For each of the `runs`, the share of the operations that the nodes served.
+    served: Vec<Proportion>,
     /// `true` if some run has an anomaly other than a missed limit.
     has_anomalies: bool,
     /// `true` if the unit of work is an acknowledged value, and not a served operation.
@@ -39,11 +39,9 @@ impl Sample {
         let workload = spec.workload();
 
         let mut acknowledged = Proportion::default();
-        let mut served = Proportion::default();
         let mut reach = Some(Proportion::default());
         for run in &runs {
             acknowledged += run.acknowledged(workload);
-            served += run.served();
             // Give up if any run was not measured, because skipping it could hide the worst one.
             match (&mut reach, run.reach(workload)) {
                 (Some(total), Some(share)) => *total += share,
@@ -53,11 +51,11 @@ impl Sample {
 
         let is_sound = runs.iter().all(RunFigures::is_sound);
         Sample {
+            served: runs.iter().map(RunFigures::served).collect(),
             runs,
             is_sound,
             acknowledged,
             reach,
-            served,
             has_anomalies: !is_sound,
             counts_values: spec.workload_properties().propagates && acknowledged.trials > 0,
             is_live: !spec.sim(),
@@ -122,7 +120,8 @@ impl Sample {
 
     /// Returns the mean number of operations that the nodes served in a run.
     pub(in crate::suite) fn served_per_run(&self) -> f64 {
-        self.served.successes as f64 / self.runs.len().max(1) as f64
+        let total: u64 = self.served.iter().map(|run| run.successes).sum();
+        total as f64 / self.runs.len().max(1) as f64
     }
 
     /// Returns `true` if these nodes served clearly less than the `other`, or lost clearly more.
@@ -149,17 +148,22 @@ impl Sample {
     /// reply before they send their next request, so a slow node gets few requests, and may serve
     /// them all.
     pub(in crate::suite) fn serves_less(&self, other: &Sample) -> bool {
-        // Scale both sides to the same number of runs, because an interrupt can leave one short.
-        let runs = self.runs.len().min(other.runs.len()) as u64;
-        let [own, others] = [self, other].map(|sample| {
-            let own_runs = sample.runs.len().max(1) as u64;
-            let Proportion { successes, trials } = sample.served;
-            [successes, trials].map(|count| count.saturating_mul(runs) / own_runs)
-        });
+        let mut own = Proportion::default();
+        let mut others = Proportion::default();
+        for (run, own_run) in self.runs.iter().zip(&self.served) {
+            let Some(index) = RunFigures::position(&other.runs, run.seed, run.repetition) else {
+                continue;
+            };
 
-        // Both were offered at least as many operations as the faster one received.
-        let trials = own[1].max(others[1]);
-        let [own, others] = [own[0], others[0]].map(|successes| Proportion { successes, trials });
+            // Both were offered at least as many operations as the faster one received.
+            let other_run = other.served[index];
+            let trials = own_run.trials.max(other_run.trials);
+            own += Proportion { trials, ..*own_run };
+            others += Proportion {
+                trials,
+                ..other_run
+            };
+        }
         is_clearly_lower(own, others)
     }
 }
