@@ -71,6 +71,7 @@ impl Counterexample {
                         references.push(newer);
                     }
                     Reason::Refused { others } => references.extend(others),
+                    Reason::WrittenLater { write } => references.push(write),
                     Reason::Unwritten | Reason::Conflict { .. } => {}
                 }
             }
@@ -222,6 +223,11 @@ pub enum Reason {
     },
     /// The operation observed a value that no operation can have written by then.
     Unwritten,
+    /// The operation observed a value whose first write began after the operation had ended.
+    WrittenLater {
+        /// That write.
+        write: usize,
+    },
     /// The operation contradicts the other operations, any of which may be the faulty one.
     Conflict {
         /// A superset of the values that the others allow it to observe. Empty if unknown.

@@ -60,6 +60,7 @@ fn cited_operations(reduction: &Reduction) -> Vec<usize> {
     if let Some(source) = &reduction.failed_source {
         operations.push(source.write.operation);
     }
+    operations.extend(reduction.later_write.map(KeyAccess::operation));
     operations.into_iter().unique().collect()
 }
 
@@ -116,6 +117,8 @@ impl<'a> Explainer<'a> {
 
         if let Some(source) = &reduction.failed_source {
             text += &self.describe_failed_source(source);
+        } else if let Some(write) = reduction.later_write {
+            text += &self.describe_later_write(write);
         } else if let Some(expected) = blamed.call.operation.expected()
             && expected != INITIAL
             && !self.has_writer(expected, blamed)
@@ -223,6 +226,18 @@ impl<'a> Explainer<'a> {
                 && entry.call.begins_before_end_of(&reader.call)
                 && entry.operation() != reader.operation()
         })
+    }
+
+    /// Describes the first write of the value that the blamed operation observed too early, to
+    /// continue a sentence.
+    fn describe_later_write(&self, write: &KeyAccess) -> String {
+        let operation = self.operation(write);
+        format!(
+            "; the first write of that value began only later: c{}'s {}{}",
+            operation.client,
+            self.label(write.call.operation),
+            self.history.when("at", operation.invoked)
+        )
     }
 
     /// Describes how a failed write accounts for the blamed operation, to continue a sentence.
@@ -338,6 +353,12 @@ impl<'a> Explainer<'a> {
             rows.retain(|other| other.operation != row.operation);
             rows.push(row);
             rows.sort_by_key(|row| row.operation);
+        }
+
+        if let Some(write) = reduction.later_write {
+            rows.retain(|other| other.operation != write.operation());
+            rows.push(self.row(write.operation(), write.call));
+            rows.sort_by_key(|row| row.begin);
         }
 
         let drawing = draw(&rows, Some(reduction.blamed().operation()));

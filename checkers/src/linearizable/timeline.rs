@@ -83,14 +83,24 @@ impl Builder<'_> {
             calls,
             excerpt,
             failed_source,
+            later_write,
             ..
         } = self.reduction;
         let listing = self.list(&selection, order);
-        let operations = listing
+        let mut operations: Vec<RegisterOperation> = listing
             .calls
             .iter()
             .map(|&index| self.operation(self.id(index), &calls[index]))
             .collect();
+        if let Some(write) = later_write
+            && listing
+                .calls
+                .iter()
+                .all(|&index| self.id(index) != write.operation())
+        {
+            operations.push(self.operation(write.operation(), &write.call));
+            operations.sort_by_key(|operation| operation.begin);
+        }
 
         // If the start of the order is cut off, the rest starts from an unknown value.
         let listed_order = order.iter().skip(listing.cut);
@@ -189,9 +199,16 @@ impl Builder<'_> {
             calls,
             excerpt,
             only_node,
+            later_write,
             ..
         } = self.reduction;
         let offender = excerpt.blamed;
+
+        if let Some(write) = later_write {
+            return Reason::WrittenLater {
+                write: write.operation(),
+            };
+        }
 
         let expected = calls[offender].operation.expected();
         let needs_writer = expected.is_some_and(|value| value != INITIAL);

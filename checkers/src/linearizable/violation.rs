@@ -5,7 +5,7 @@ use super::accesses::{Accesses, KeyAccess};
 use super::blame::{Attribution, Blame};
 use super::excerpt::Excerpt;
 use super::failed::{self, FailedSource};
-use super::register::{Call, Position};
+use super::register::{Call, INITIAL, Position};
 use crate::history::History;
 
 /// A key whose history is not linearizable.
@@ -18,6 +18,16 @@ pub(super) struct Violation<'a> {
 }
 
 impl<'a> Violation<'a> {
+    /// Returns the first write of the value that `reader` observed, unless that write began in time.
+    fn later_write(&self, reader: &KeyAccess) -> Option<&'a KeyAccess> {
+        let observed = reader.call.operation.expected()?;
+        let first = self
+            .entries
+            .iter()
+            .find(|entry| entry.call.operation.provides(observed))?;
+        (observed != INITIAL && !first.call.begins_before_end_of(&reader.call)).then_some(first)
+    }
+
     /// Returns the accesses of the prefix, without the rejected ones if those play no part.
     fn relevant_entries(&self) -> Vec<&'a KeyAccess> {
         let needs_rejections = self.rejections != Rejections::Irrelevant;
@@ -50,6 +60,9 @@ pub(super) struct Reduction<'a> {
     /// the reads of the blamed node.
     pub only_node: bool,
     pub failed_source: Option<FailedSource>,
+    /// The first write of the value that the blamed call observed, if that write began only after
+    /// the call had ended, and no failed write accounts for the value.
+    pub later_write: Option<&'a KeyAccess>,
 }
 
 impl<'a> Reduction<'a> {
@@ -83,12 +96,17 @@ impl<'a> Reduction<'a> {
             blamed,
             prefix_end,
         );
+        let later_write = match failed_source {
+            Some(_) => None,
+            None => violation.later_write(entries[blamed]),
+        };
         Reduction {
             entries,
             calls,
             excerpt,
             only_node,
             failed_source,
+            later_write,
         }
     }
 

@@ -111,6 +111,23 @@ fn failed_write_of_an_observed_value_is_shown() {
 }
 
 #[test]
+fn later_write_of_an_observed_value_is_named_and_drawn() {
+    let anomaly = anomaly("0 write 1; 1 read 2; 0 write 2; 2 write 2");
+    for claim in ["began only later: c0's write 2", "c0 (n0) write 2"] {
+        assert!(anomaly.text.contains(claim), "{}", anomaly.text);
+    }
+
+    let Some(Counterexample::Register(register)) = anomaly.counterexample.as_deref() else {
+        panic!("{anomaly:#?}");
+    };
+    assert_eq!(
+        register.reason,
+        crate::counterexample::Reason::WrittenLater { write: 2 }
+    );
+    assert_eq!(register.operations.last().unwrap().origin.index, 2);
+}
+
+#[test]
 fn unrelated_failed_write_is_not_blamed() {
     for operations in [
         // The write has another value, or comes too late.

@@ -173,6 +173,11 @@ fn assert_timeline(calls: &[Call], anomaly: &Anomaly) {
         }
         Reason::Refused { .. } => panic!("only a model refuses an operation"),
         Reason::Unwritten => assert_eq!(writes.next(), None, "{context}"),
+        Reason::WrittenLater { write } => {
+            assert_eq!(writes.next(), None, "{context}");
+            assert_eq!(calls[write].operation.written(), observed, "{context}");
+            assert!(precedes(offender, write), "{context}");
+        }
         Reason::Conflict { overwritten, .. } if overwritten => {
             let mut acknowledged = writes.filter(|&write| calls[write].end.is_some());
             assert!(

@@ -69,7 +69,7 @@ fn violation_name(register: &Register, action: &Action) -> &'static str {
     let is_stale = match register.reason {
         Reason::Stale { .. } => true,
         Reason::Conflict { overwritten, .. } => overwritten,
-        Reason::Unwritten | Reason::Refused { .. } => false,
+        Reason::Unwritten | Reason::WrittenLater { .. } | Reason::Refused { .. } => false,
     };
 
     match (&register.reason, action) {
@@ -82,6 +82,8 @@ fn violation_name(register: &Register, action: &Action) -> &'static str {
         }
         (Reason::Unwritten, Action::Read { .. }) => "Read of an unwritten value",
         (Reason::Unwritten, _) => "Cas from an unwritten value",
+        (Reason::WrittenLater { .. }, Action::Read { .. }) => "Read from the future",
+        (Reason::WrittenLater { .. }, _) => "Cas from a future value",
         (_, Action::Read { .. }) => "Non-linearizable read",
         (_, Action::RejectedCas { .. }) => "Non-linearizable rejection of a cas",
         _ => "Non-linearizable cas",
@@ -230,6 +232,10 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
             Reason::Unwritten => @match register.failed_write {
                 Some(_) => "Only an operation that failed had tried to set that value by then.",
                 None => "No operation can have set that value by then.",
+            },
+            Reason::WrittenLater { write } => @if let Some(write) = find(register, *write) {
+                "The first operation that sets that value is " code { (label(write)) } " ("
+                (describe_origin(&write.origin)) "), which began only later."
             },
             Reason::Conflict { possible, overwritten, .. } => {
                 @if *overwritten {
