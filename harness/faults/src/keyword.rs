@@ -28,6 +28,10 @@ use crate::cluster::Participants;
 /// Keywords for fixed sets of endpoints, which are valid wherever a name is.
 pub(crate) const SET_KEYWORDS: [&str; 3] = ["nodes", "services", "clients"];
 
+/// The `targets` with which a repeating fault takes the nodes in turn. It is not reserved, so a node,
+/// a group or a fault of this name takes precedence.
+pub(crate) const NEXT: &str = "next";
+
 /// A keyword for a random choice of nodes.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,

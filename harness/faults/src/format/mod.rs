@@ -203,7 +203,7 @@ pub struct FaultTable {
     pub request: Option<Request>,
     /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
     /// `sender`, `receiver`, `busiest`, `corruption-victim` and the name of another fault are resolved
-    /// at the start.
+    /// at the start. With `next`, a fault that repeats takes the nodes in turn.
     #[schemars(transform = suggest_keywords, transform = suggest_dynamic_names)]
     pub targets: Option<Spanned<NameList>>,
     /// Selects the links between two sets of endpoints, in both directions.

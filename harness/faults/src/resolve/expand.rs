@@ -1,5 +1,6 @@
 //! Turns a `[[fault]]` table into one fault for each of its occurrences.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use swelkie_network::Links;
@@ -14,7 +15,8 @@ use crate::action::Action;
 use crate::diagnostics::{error_at, warning_at};
 use crate::dynamic::{DynamicTargets, Members};
 use crate::entries::FaultEntry;
-use crate::format::Selection;
+use crate::format::{NameList, Selection, Spanned};
+use crate::keyword::NEXT;
 use crate::kinds::FaultEffect;
 use crate::plan::{Fault, MAX_FAULTS};
 use crate::reactive::Reactive;
@@ -78,6 +80,8 @@ impl Resolver<'_> {
         seed: Seed,
         index: u32,
     ) -> Result<Occurrence, Diagnostic> {
+        let entry = &*self.take_turn(entry, index)?;
+
         // Each occurrence has its own random stream, and so chooses its own targets.
         let mut rng = seed.fork(&(index + 1).to_string());
         let mut reactive = self.resolve_reactive(entry, name, dependencies, &mut rng)?;
@@ -105,6 +109,38 @@ impl Resolver<'_> {
             action,
             reactive,
         })
+    }
+
+    /// Replaces `targets = "next"` in `entry` with the node whose turn is the occurrence `index`.
+    fn take_turn<'a>(
+        &self,
+        entry: &'a FaultEntry,
+        index: u32,
+    ) -> Result<Cow<'a, FaultEntry>, Diagnostic> {
+        let Selection::Targets(names) = &entry.selection else {
+            return Ok(Cow::Borrowed(entry));
+        };
+        let is_next = matches!(names.get_ref(), NameList::One(name) if name == NEXT);
+        if !is_next || self.is_defined(NEXT) {
+            return Ok(Cow::Borrowed(entry));
+        }
+        if entry.every.is_none() {
+            let message = "`next` takes the nodes in turn, but this fault starts only once";
+            return Err(
+                error_at(names.span(), message).with_help(r#"add a key such as every = "1s""#)
+            );
+        }
+
+        let nodes = &self.cluster.nodes;
+        let node = Spanned::new(
+            names.span(),
+            nodes[index as usize % nodes.len()].to_string(),
+        );
+        let targets = Spanned::new(names.span(), NameList::List(vec![node]));
+        Ok(Cow::Owned(FaultEntry {
+            selection: Selection::Targets(targets),
+            ..entry.clone()
+        }))
     }
 
     /// Adds a fault for each occurrence. With `every`, they are called `name.1`, `name.2` and so

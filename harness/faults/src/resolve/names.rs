@@ -13,7 +13,7 @@ use super::Resolver;
 use crate::diagnostics::{error_at, warning_at};
 use crate::dynamic::Reference;
 use crate::format::{NameList, Spanned};
-use crate::keyword::{Keyword, SET_KEYWORDS, choose, choose_side};
+use crate::keyword::{Keyword, NEXT, SET_KEYWORDS, choose, choose_side};
 use crate::kinds::FaultKind;
 
 /// The maximum number of nodes that an error lists. For a larger cluster, the error shows only the
@@ -169,6 +169,10 @@ impl Resolver<'_> {
             return error_at(name.span(), format!("`{text}` is not valid here"))
                 .with_label("its nodes are known only when a fault starts");
         }
+        if text == NEXT {
+            return error_at(name.span(), "`next` is not valid here")
+                .with_help(r#"write targets = "next", which takes the nodes in turn"#);
+        }
 
         // The name has no meaning at all, so list the valid names and suggest the closest one.
         let mut label = format!("nodes: {}", self.known_nodes());
@@ -181,6 +185,7 @@ impl Resolver<'_> {
         candidates.extend(self.groups.keys().map(String::as_str));
         candidates.extend(self.references.keys().map(String::as_str));
         candidates.extend(SET_KEYWORDS);
+        candidates.push(NEXT);
         candidates.extend(Keyword::ALL.map(Keyword::name));
 
         error_at(name.span(), format!("unknown node or group `{text}`"))

@@ -24,12 +24,16 @@ impl Resolver<'_> {
     /// Makes `reference` available by its name, unless that name already has a meaning.
     pub(super) fn define(&mut self, reference: Reference) {
         let name = reference.name();
-        let is_taken = self.cluster.index_of(name).is_some()
-            || self.groups.contains_key(name)
-            || is_reserved(name);
-        if !is_taken {
-            self.references.entry(name.to_owned()).or_insert(reference);
+        if !self.is_defined(name) && !is_reserved(name) {
+            self.references.insert(name.to_owned(), reference);
         }
+    }
+
+    /// Returns `true` if `name` is that of an endpoint, a group or a dynamic target.
+    pub(super) fn is_defined(&self, name: &str) -> bool {
+        self.cluster.index_of(name).is_some()
+            || self.groups.contains_key(name)
+            || self.references.contains_key(name)
     }
 
     /// Resolves the keys that make the fault `name` depend on events of the run: `after`, `on`,

@@ -283,3 +283,38 @@ fn restriction_keeps_operations_that_have_a_node_and_start_in_time() {
     assert_eq!(nodes, ["n2"]);
     assert!(error(&text.replace("n3", "n9")).message().contains("n9"));
 }
+
+/// Returns the nodes of each process fault in a schedule.
+fn process_targets(text: &str) -> Vec<Vec<usize>> {
+    let faults = plan(text).schedule.faults.into_iter();
+    faults
+        .map(|fault| match fault.action {
+            Action::Process { nodes, .. } => nodes,
+            other => panic!("{other:?}"),
+        })
+        .collect()
+}
+
+#[test]
+fn next_takes_the_nodes_in_turn_unless_it_is_a_name() {
+    let fault = "fault = [{ kind = 'restart', targets = 'next', every = '1s', times = 7 }]";
+    assert_eq!(process_targets(fault), [[0], [1], [2], [3], [4], [0], [1]]);
+
+    let with_group = format!("groups = {{ next = ['n3'] }}\n{fault}");
+    assert_eq!(process_targets(&with_group), [[3]; 7]);
+
+    for (keys, expected) in [
+        ("kind = 'kill', targets = 'next'", "starts only once"),
+        (
+            "kind = 'restart', targets = ['next'], every = '1s'",
+            "not valid here",
+        ),
+        (
+            "kind = 'one-way', from = 'next', for = '1s', every = '1s'",
+            "not valid here",
+        ),
+    ] {
+        let error = error(&format!("fault = [{{ {keys} }}]")).to_line();
+        assert!(error.contains(expected), "{error}");
+    }
+}
