@@ -32,6 +32,9 @@ pub struct Cause {
     /// The value that the explanation uses as its example, as JSON text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub example: Option<String>,
+    /// The node on which that value is missing, as the explanation describes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub example_node: Option<String>,
     /// The names of the faults that contributed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
@@ -140,6 +143,7 @@ impl Cause {
             cases: [(kind, count)].into(),
             text: None,
             example: None,
+            example_node: None,
             faults: Vec::new(),
             anomalies,
         }

@@ -33,7 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Outcome, Phase, Verdict};
 use swelkie_engine::{FaultRecord, LoggedPanic, UnreadInput, ViolationKind, ViolationLog};
-use swelkie_protocol::text::counted;
+use swelkie_protocol::text::{counted, grouped};
 use swelkie_store::report::{Cause, Reason};
 
 use crate::propagation::Propagation;
@@ -251,9 +251,21 @@ fn add_unexplained(causes: &mut Vec<Cause>, anomalies: &[Anomaly]) {
 ///
 /// A checker adds one placeholder for each kind of anomaly. If that kind has several causes, the
 /// placeholder would appear under one of them, but count the anomalies of all.
-pub(crate) fn split_placeholders(causes: &mut [Cause], anomalies: &mut Vec<Anomaly>) {
+pub(crate) fn split_placeholders(causes: &mut [Cause], verdict: &mut Verdict, records: &Records) {
+    let anomalies = &mut verdict.anomalies;
     for index in positions(anomalies, |anomaly| anomaly.omitted.is_some()) {
         let placeholder = anomalies[index].clone();
+
+        // Only a limited number of missing values are traced, because each trace has an entry for
+        // every node.
+        let traced = verdict.missing.iter().filter(|missing| {
+            missing.kind == placeholder.kind
+                && records
+                    .propagation
+                    .is_some_and(|paths| paths.is_traced(missing.value))
+        });
+        let traced = traced.count() as u64;
+        let is_sampled = 0 < traced && traced < count_anomalies(anomalies, &placeholder.kind);
 
         let mut shares = Vec::new();
         for cause in causes.iter_mut() {
@@ -286,6 +298,10 @@ pub(crate) fn split_placeholders(causes: &mut [Cause], anomalies: &mut Vec<Anoma
                 omitted: Some(unlisted),
                 text: match cause.reason {
                     Some(_) => format!("{cases} with this cause"),
+                    None if is_sampled => format!(
+                        "{cases}, which may have the same cause. Swelkie examined only the first {}",
+                        grouped(traced)
+                    ),
                     None => format!("{cases}, for which Swelkie has found no cause"),
                 },
                 ..placeholder.clone()

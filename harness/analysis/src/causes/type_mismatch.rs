@@ -62,6 +62,7 @@ fn cause_of(mismatches: &[Mismatch], history: &History) -> Option<ValueCause> {
         reason: Reason::TypeMismatch,
         text,
         example: example.sent.value,
+        example_node: None,
         faults: Vec::new(),
         cases,
     })

@@ -15,6 +15,8 @@ pub(super) struct ValueCause {
     pub text: String,
     /// The value that `text` uses as its example.
     pub example: ValueId,
+    /// The node on which `text` says that the example is missing.
+    pub example_node: Option<usize>,
     pub faults: Vec<String>,
     /// The anomaly kind and the value of each case. Never empty.
     pub cases: Vec<(AnomalyKind, ValueId)>,
@@ -39,6 +41,9 @@ impl ValueCause {
         Cause {
             cases: counts,
             example: Some(history.values.text(self.example).to_owned()),
+            example_node: self
+                .example_node
+                .map(|node| history.nodes[node].name.clone()),
             faults: self.faults,
             ..group.explained_by(self.reason, self.text)
         }

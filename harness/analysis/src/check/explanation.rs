@@ -89,7 +89,7 @@ pub(super) fn explain(
     // Find the causes before adding the context, because some causes quote an anomaly and must not
     // quote its context too.
     let mut causes = find_causes(&verdict, &records);
-    split_placeholders(&mut causes, &mut verdict.anomalies);
+    split_placeholders(&mut causes, &mut verdict, &records);
     add_context(run, &observed.journal, &records, &mut verdict);
 
     for anomaly in from_checker {

@@ -14,6 +14,15 @@ pub(super) enum EndpointKind {
     Service,
 }
 
+/// A set of links between endpoints.
+#[derive(Clone, Copy)]
+pub(crate) enum Links {
+    /// The links on which any value was sent.
+    Used,
+    /// The links on which any message was sent, and those of the topology.
+    Possible,
+}
+
 /// The endpoints of a run. Nodes have the lowest indices, followed by services.
 pub(super) struct Endpoints {
     pub names: Vec<NodeId>,
@@ -24,6 +33,8 @@ pub(super) struct Endpoints {
     index: FxHashMap<NodeId, u32>,
     /// For each endpoint, its neighbors in the topology and the senders of messages to it.
     upstream: Vec<BTreeSet<u32>>,
+    /// For each endpoint, the senders of values to it.
+    suppliers: Vec<BTreeSet<u32>>,
     has_topology: bool,
 }
 
@@ -39,6 +50,7 @@ impl Endpoints {
             incarnations: vec![Vec::new(); names.len()],
             index: names.iter().cloned().zip(0..).collect(),
             upstream: vec![BTreeSet::new(); names.len()],
+            suppliers: vec![BTreeSet::new(); names.len()],
             names,
             has_topology: false,
         }
@@ -86,8 +98,19 @@ impl Endpoints {
         }
     }
 
-    /// Returns the endpoint's neighbors in the topology and the senders of messages to it.
-    pub(super) fn upstream(&self, endpoint: u32) -> impl Iterator<Item = u32> {
-        self.upstream[endpoint as usize].iter().copied()
+    /// Records that a value was sent from one endpoint to another.
+    pub(super) fn record_supplier(&mut self, from: u32, to: u32) {
+        if from != to {
+            self.suppliers[to as usize].insert(from);
+        }
+    }
+
+    /// Returns the endpoints from which one of `links` leads to `endpoint`.
+    pub(super) fn upstream(&self, endpoint: u32, links: Links) -> impl Iterator<Item = u32> {
+        let senders = match links {
+            Links::Used => &self.suppliers,
+            Links::Possible => &self.upstream,
+        };
+        senders[endpoint as usize].iter().copied()
     }
 }

@@ -44,6 +44,7 @@ use swelkie_store::report::{RouteDoubt, ValueSource};
 
 use arrivals::{Arrivals, MessageCounts};
 use endpoints::Endpoints;
+pub(crate) use endpoints::Links;
 use trace::Traces;
 
 pub use archive::StoredValues;
@@ -235,10 +236,10 @@ impl Propagation {
         &self.endpoints.incarnations[endpoint]
     }
 
-    /// Returns an endpoint's neighbors in the topology, and the senders of messages to it.
-    pub(crate) fn upstream(&self, endpoint: usize) -> impl Iterator<Item = usize> {
+    /// Returns the endpoints from which one of `links` leads to `endpoint`.
+    pub(crate) fn upstream(&self, endpoint: usize, links: Links) -> impl Iterator<Item = usize> {
         self.endpoints
-            .upstream(endpoint as u32)
+            .upstream(endpoint as u32, links)
             .map(|peer| peer as usize)
     }
 

@@ -127,6 +127,11 @@ impl Propagation {
         Some(self.build_path(self.traces.get(value)?))
     }
 
+    /// Returns `true` if a value has a path.
+    pub(crate) fn is_traced(&self, value: ValueId) -> bool {
+        self.traces.get(value).is_some()
+    }
+
     /// Returns the hops of a traced value, in the order in which they were sent.
     pub(crate) fn hops(&self, value: ValueId) -> Vec<Hop> {
         let Some(trace) = self.traces.get(value) else {

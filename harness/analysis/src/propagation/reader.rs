@@ -242,8 +242,9 @@ impl<'a> PropagationReader<'a> {
         if let Some(manifest) = &mut self.manifest {
             manifest.add(at.id, &self.parsed_values);
         }
-        if src.is_some() {
+        if let Some(src) = src {
             self.message_counts.with_values += 1;
+            self.endpoints.record_supplier(src, dest);
         }
 
         ValueMessage {

@@ -453,6 +453,33 @@ fn outbox_bugs_are_explained() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn restart_is_blamed_if_the_nodes_ignore_the_topology() {
+    let faults = "{ kind = 'restart', targets = 'next', at = '100ms', every = '130ms' }";
+    let run = Run::script("broadcast", "hub_queue.py", &[]).with(|options| {
+        options.topology = Some(swelkie::TopologyChoice::Shape("total".parse().unwrap()));
+    });
+    let report = simulate_faults(run, faults);
+    let keys: Vec<&str> = report
+        .causes
+        .iter()
+        .map(|cause| cause.key.as_str())
+        .collect();
+    assert_eq!(keys, ["lost/not-resumed"], "{}", explanations(&report));
+}
+
+#[test]
+fn values_beyond_the_traced_ones_are_not_said_to_have_no_cause() {
+    let run = Run::sim("broadcast", "broken-never-gossip").nodes(2);
+    let run = run.with(|options| {
+        options.rate = Some(Rate::PerSecond(2500.0));
+        options.time_limit = Some(Duration::from_secs(1));
+    });
+    let text = report_json(&run.report()).to_string();
+    assert!(text.contains("examined only the first 1,000"), "{text}");
+}
+
+#[test]
 fn permanent_kill_is_not_a_missing_retry() {
     let kill =
         |node| format!("{{ kind = 'kill', targets = ['{node}'], at = '1s', forever = true }}");

@@ -22,7 +22,7 @@ use swelkie_store::report::Reason;
 
 use super::outages::{NodeOutage, NodeOutages};
 use crate::causes::MAX_BACKOFF_FACTOR;
-use crate::propagation::{Arrival, Attempts, Hop, Path, Propagation};
+use crate::propagation::{Arrival, Attempts, Hop, Links, Path, Propagation};
 
 /// A message counts as a reaction to another if it is sent within this time: 20 ms.
 const REACTION_TIME: Nanos = 20_000_000;
@@ -289,7 +289,12 @@ impl<'a> Classifier<'a> {
             };
         }
 
-        let gap = self.gap_around(path, node);
+        // Follow the links that the nodes have used, because many programs ignore the topology. If
+        // those links lead nowhere, as in a run with a single value, consider all possible ones.
+        let mut gap = self.gap_around(path, node, Links::Used);
+        if gap.border.is_empty() {
+            gap = self.gap_around(path, node, Links::Possible);
+        }
         let evidence = self.classify_gap(path, node, &gap);
         known_gaps.push((gap, evidence.clone()));
         evidence
@@ -465,14 +470,14 @@ impl<'a> Classifier<'a> {
     }
 
     /// Searches upstream from `node`, which lacks the value, for the gap that it is part of.
-    fn gap_around(&self, path: &Path, node: usize) -> Gap {
+    fn gap_around(&self, path: &Path, node: usize, links: Links) -> Gap {
         let mut gap = Gap {
             members: BTreeSet::from([node]),
             border: BTreeSet::new(),
         };
         let mut queue = vec![node];
         while let Some(endpoint) = queue.pop() {
-            for peer in self.propagation.upstream(endpoint) {
+            for peer in self.propagation.upstream(endpoint, links) {
                 if path.endpoints[peer].latest.is_some() || self.outages.stayed_down(peer) {
                     gap.border.insert(peer);
                 } else if gap.members.insert(peer) {

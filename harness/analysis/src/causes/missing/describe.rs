@@ -77,7 +77,7 @@ impl<'a> Group<'a> {
             LossCause::NotResumed | LossCause::NotReplicated => self.describe_failed_sender(),
             LossCause::NoRoute => self.describe_no_route(),
             LossCause::SentWhenRead => self.describe_sent_when_read(),
-            LossCause::NeverSent => self.describe_never_sent() + &self.describe_only_recipient(),
+            LossCause::NeverSent => self.describe_never_sent() + &self.describe_lead(),
             LossCause::TooLate => self.describe_too_late(),
         };
         if self.propagation.is_ambiguous() {
@@ -109,6 +109,16 @@ impl<'a> Group<'a> {
     /// Returns the value that the explanation uses as its example.
     pub(super) fn example_value(&self) -> ValueId {
         self.example().path.value_id
+    }
+
+    /// Returns the node that the example did not reach, or on which it was lost.
+    pub(super) fn example_node(&self) -> usize {
+        let evidence = self.example().evidence;
+        // The recipient of the dropped messages can also be a service.
+        let recipient = evidence.dropped_at;
+        recipient
+            .filter(|&endpoint| endpoint < self.history.nodes.len())
+            .unwrap_or(evidence.node)
     }
 
     /// Returns the loss that shows the cause best.
@@ -266,12 +276,19 @@ impl<'a> Group<'a> {
         )
     }
 
-    /// Returns a further sentence if the example was passed on only to a node that stayed down.
-    fn describe_only_recipient(&self) -> String {
+    /// Returns further sentences if an outage can explain why the example was never sent: its sender
+    /// restarted, or it was passed on only to a node that stayed down.
+    fn describe_lead(&self) -> String {
         let loss = self.example();
         let Some(outage) = loss.evidence.outages.first() else {
             return String::new();
         };
+        if loss.evidence.cause == LossCause::NotResumed {
+            return format!(
+                ". A restart can explain some of them, but not all. For example, {}",
+                self.describe_sender_outage(loss)
+            );
+        }
         format!(
             ". {} sent value {} only to {}, which {}",
             loss.path.arrivals[0].to.as_str(),
@@ -329,7 +346,16 @@ impl<'a> Group<'a> {
 
     /// Describes values whose sender restarted or stayed down before it got them through.
     fn describe_failed_sender(&self) -> String {
-        let loss = self.example();
+        format!(
+            "{}. {}{}",
+            self.describe_missing(),
+            self.for_example(),
+            self.describe_sender_outage(self.example()),
+        )
+    }
+
+    /// Describes how far the sender of one value had got when it went down.
+    fn describe_sender_outage(&self, loss: Loss) -> String {
         let path = loss.path;
         let outage = loss.evidence.outages[0];
         let sender = self.name(outage.node);
@@ -342,9 +368,7 @@ impl<'a> Group<'a> {
             format!("{sender} received value {} at {time}", short(&path.value))
         };
         format!(
-            "{}. {}{before_outage}. Then {sender} {}. No node sent the value to {} after that",
-            self.describe_missing(),
-            self.for_example(),
+            "{before_outage}. Then {sender} {}. No node sent the value to {} after that",
             outage.describe(),
             self.name(loss.evidence.dropped_at.unwrap_or(loss.evidence.node)),
         )

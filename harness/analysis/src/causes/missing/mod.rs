@@ -65,6 +65,7 @@ pub(super) fn find(
             reason: cause.reason(),
             text: group.describe(),
             example: group.example_value(),
+            example_node: Some(group.example_node()),
             faults: group.fault_names(),
             cases: cases
                 .iter()
@@ -154,8 +155,8 @@ fn group_by_cause<'a>(
 }
 
 /// Reclassifies values whose sender restarted ([`LossCause::NotResumed`]), if other values went
-/// missing in the same way without a restart. The restart was then incidental, so these values join
-/// the group of those others.
+/// missing in the same way without a restart. The restart may then be incidental, so these values
+/// join the group of those others.
 fn merge_incidental_restarts(groups: &mut Groups) {
     let (not_resumed, others): (Groups, Groups) = std::mem::take(groups)
         .into_iter()
@@ -176,12 +177,16 @@ fn merge_incidental_restarts(groups: &mut Groups) {
     }
 }
 
-/// Keeps only the evidence that shows `cause` without a restart, and removes its outages.
+/// Keeps only the evidence that shows `cause` without a restart.
 fn discount_restart(case: &mut Case, cause: LossCause) {
     case.nodes
         .retain(|evidence| cause_without_restart(evidence) == cause);
-    for evidence in &mut case.nodes {
-        evidence.outages.clear();
+
+    // Dropped messages are a cause of their own. If nothing was sent, the restart is the only lead.
+    if cause == LossCause::NotRetried {
+        for evidence in &mut case.nodes {
+            evidence.outages.clear();
+        }
     }
 }
 

@@ -90,6 +90,7 @@ impl Diagnosis {
             cases,
             text: Some(format!("{}:\n{}", self.summary, self.example.join("\n"))),
             example: None,
+            example_node: None,
             faults: Vec::new(),
             anomalies: positions(anomalies, |anomaly| kinds.contains(&anomaly.kind)),
         }
