@@ -19,6 +19,7 @@ use swelkie::suite::{
     SuiteLimits, SuiteState, TestCase, TestResults, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
+use swelkie_checkers::Validity;
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
 use swelkie_report::page::Page;
@@ -283,6 +284,9 @@ impl<'a> Runner<'a> {
                     suite: suite.name.clone(),
                     test: test.name.clone(),
                 });
+                if test.expect.validity != Validity::Valid {
+                    test.harness.expectation = Some(test.expect.clone());
+                }
             }
         }
 

@@ -481,6 +481,10 @@ pub struct RunInfo {
     /// The test that the run belongs to, if it is part of a suite or a comparison.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suite_test: Option<SuiteTest>,
+    /// `true` if the run's test expects another verdict than Valid, and the run has met that
+    /// expectation, or `false` if it has not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub as_expected: Option<bool>,
     /// The reason why the run's suite reported it as skipped, although it had already started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped: Option<String>,

@@ -15,6 +15,7 @@ use crate::environment::Environment;
 use crate::inputs::StoredInputs;
 use crate::interrupt::Interrupt;
 use crate::maelstrom::maelstrom_switches;
+use crate::suite::Expectation;
 
 /// The settings that all runs share, such as the [`Registry`] with your own nodes.
 ///
@@ -53,6 +54,9 @@ pub struct Harness {
     /// The test that the runs belong to, which their results record.
     #[doc(hidden)]
     pub suite_test: Option<SuiteTest>,
+    /// The result that the test expects, unless that is a valid run.
+    #[doc(hidden)]
+    pub expectation: Option<Expectation>,
     /// `true` to leave the records of a valid run on disk under `--keep failed`, although its
     /// results say that they are gone. The caller decides later whether the run has failed after all.
     #[doc(hidden)]
@@ -72,6 +76,7 @@ impl Default for Harness {
             interrupt: None,
             build: BuildWatch::default(),
             suite_test: None,
+            expectation: None,
             postpones_discard: false,
         }
     }

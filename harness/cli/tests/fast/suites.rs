@@ -780,3 +780,29 @@ fn failure_to_start_is_explained_once() {
         "{stdout}"
     );
 }
+
+#[test]
+fn valid_runs_of_a_test_that_expects_a_failure_are_kept_and_marked() {
+    let project = common::project::Project::new();
+    let suite = r#"
+        defaults = { workload = "broadcast", sim = true, time-limit = "2s", expect = "invalid" }
+        test = [
+            { name = "broken", builtin = "broken-never-gossip", seeds = [1] },
+            { name = "fixed", builtin = "flood", seeds = [2, 3] },
+        ]
+    "#;
+    project.write("ci.toml", suite);
+    let result = project.run("suite ci.toml");
+    assert_eq!(result.status, 1, "{result}");
+
+    let page = project.read(result.fact("suite report"));
+    for seed in [2, 3] {
+        assert!(
+            page.contains(&format!("report.html\">seed {seed}</a>")),
+            "{page}"
+        );
+    }
+    let list = project.run("show --list").stdout;
+    assert_eq!(list.matches("INVALID (expected)").count(), 1, "{list}");
+    assert_eq!(list.matches("valid (unexpected)").count(), 2, "{list}");
+}

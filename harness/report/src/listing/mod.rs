@@ -38,6 +38,9 @@ pub struct RunRow {
     pub skipped: Option<String>,
     /// The exit status, or `None` if the run is unfinished.
     pub exit_status: Option<ExitStatus>,
+    /// Whether the run has met the expectation of a test that expects another verdict than Valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub as_expected: Option<bool>,
     /// The start time in RFC 3339 format, in UTC.
     pub started: Option<String>,
     /// Seconds since the start.
@@ -88,6 +91,7 @@ impl RunRow {
             headline: String::new(),
             skipped: None,
             exit_status: None,
+            as_expected: None,
             started: None,
             age_s: None,
             duration_s: None,
@@ -105,10 +109,21 @@ impl RunRow {
         row
     }
 
+    /// Returns a remark on the verdict, if the run's suite does not take it at face value.
+    pub(crate) fn remark(&self) -> Option<&'static str> {
+        match self.as_expected {
+            _ if self.skipped.is_some() => Some("(skipped)"),
+            Some(true) => Some("(expected)"),
+            Some(false) => Some("(unexpected)"),
+            None => None,
+        }
+    }
+
     /// Fills in the fields that only a readable run has.
     fn add_report(&mut self, report: &Report, now: SystemTime) {
         self.headline.clone_from(&report.headline);
         self.skipped.clone_from(&report.run.skipped);
+        self.as_expected = report.run.as_expected;
         self.suite_test.clone_from(&report.run.suite_test);
         self.exit_status = report.is_finished().then_some(report.exit_status);
         self.plan = Some(RunParameters::new(report));
@@ -318,8 +333,8 @@ impl Column {
 
 fn format_verdict(run: &RunRow) -> String {
     let label = state_label(run.verdict);
-    match run.skipped {
-        Some(_) => format!("{label} (skipped)"),
+    match run.remark() {
+        Some(remark) => format!("{label} {remark}"),
         None => label,
     }
 }
@@ -442,7 +457,7 @@ fn paint_verdict(out: &SummaryWriter, line: &str, run: &RunRow) -> String {
         return line.to_owned();
     };
     let label = Column::Verdict.cell(run);
-    name + &rest.replacen(&label, &out.paint(&label, style(run.verdict)), 1)
+    name + &rest.replacen(&label, &out.paint(&label, style(run)), 1)
 }
 
 fn format_table(runs: &[RunRow], columns: &[Column]) -> String {
@@ -454,8 +469,10 @@ fn format_table(runs: &[RunRow], columns: &[Column]) -> String {
     text::table::ruled(&rows, &|index| !columns[index].is_numeric())
 }
 
-fn style(state: RunState) -> anstyle::Style {
-    match state {
+fn style(run: &RunRow) -> anstyle::Style {
+    match run.verdict {
+        _ if run.as_expected == Some(true) => GOOD,
+        _ if run.as_expected == Some(false) => BAD,
         RunState::Valid => GOOD,
         RunState::Invalid | RunState::NotRun | RunState::Unreadable => BAD,
         RunState::Unknown | RunState::Killed | RunState::InProgress => HINT,

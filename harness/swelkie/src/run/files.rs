@@ -91,6 +91,8 @@ impl<'a> RunFiles<'a> {
             report.run.directory = None;
             return Ok(());
         }
+        let expectation = self.resolved.harness.expectation.as_ref();
+        report.run.as_expected = expectation.map(|expected| expected.mismatch(report).is_none());
         let is_kept = keeps(spec.keep(), report);
 
         // Discard the data directories of servers after a valid run, unless the user has passed
@@ -259,7 +261,11 @@ fn keeps(keep: Keep, report: &Report) -> bool {
     let has_dead_thread = violations.any(|violation| violation.kind == ViolationKind::DeadThread);
     match keep {
         Keep::All => true,
-        Keep::Failed => report.exit_status != ExitStatus::Success || has_dead_thread,
+        Keep::Failed => {
+            report.exit_status != ExitStatus::Success
+                || has_dead_thread
+                || report.run.as_expected == Some(false)
+        }
         Keep::None => false,
     }
 }
