@@ -75,7 +75,7 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
     };
 
     Reporter::run(&output, "merge", |reporter| {
-        let merged = shards::merge(paths, harness).map_err(usage_error)?;
+        let mut merged = shards::merge(paths, harness).map_err(usage_error)?;
         let baseline_file = arguments.save.open()?;
         let has_tests = matches!(
             &merged,
@@ -83,6 +83,13 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
         );
         if baseline_file.is_some() && !has_tests {
             bail_usage!("--save-baseline needs the shards of `swelkie test` or `swelkie suite`");
+        }
+
+        if let Err(error) = merged.gather_runs(store) {
+            eprintln!(
+                "warning: cannot copy the runs into {}: {error}",
+                store.display()
+            );
         }
 
         match merged {

@@ -18,6 +18,7 @@ mod cause;
 pub mod checker;
 pub mod embedded;
 mod exit_status;
+pub mod import;
 pub mod journal;
 mod layout;
 pub mod migration;

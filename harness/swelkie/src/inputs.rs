@@ -8,6 +8,7 @@ use std::{fs, io};
 
 use swelkie_protocol::Seed;
 use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
+use swelkie_store::import::INPUTS;
 use swelkie_store::{output, regular_file};
 
 /// The copies of the inputs of one run, which have not necessarily been written yet.
@@ -71,7 +72,7 @@ impl StoredInputs {
 /// Returns the file `<store>/inputs/<digest>/<name>`. Runs with identical inputs share one copy.
 fn copy_in(store: &Path, name: &str, text: &str) -> InputFile {
     let digest = Seed(0).child(text).0;
-    InputFile::from_text(store.join(format!("inputs/{digest:016x}/{name}")), text)
+    InputFile::from_text(store.join(format!("{INPUTS}/{digest:016x}/{name}")), text)
 }
 
 fn save_copy(path: &Path, text: &str) -> io::Result<()> {

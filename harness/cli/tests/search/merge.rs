@@ -104,6 +104,10 @@ fn merged_failure_refers_to_the_downloaded_files() {
     assert_eq!(merged.status, 1, "{merged}");
     insta::assert_snapshot!(redact(&merged.stdout));
 
+    let copy = Path::new(merged.fact("report")).parent().unwrap();
+    let replayed = project.run(&format!("replay {}", quote(copy)));
+    assert!(replayed.stdout.starts_with("Identical"), "{replayed}");
+
     assert_eq!(project.run_printed(merged.fact("reproduce")).status, 1);
     assert!(project.path(merged.fact("report")).is_file(), "{merged}");
 
@@ -121,8 +125,20 @@ fn merged_failure_refers_to_the_downloaded_files() {
         .collect();
     assert_eq!(links.len(), 2, "{html}");
     for link in links {
-        assert!(project.path(page).with_file_name(link).is_file(), "{link}");
+        // `swelkie serve` finds only what is inside the store.
+        let file = project
+            .path(page)
+            .with_file_name(link)
+            .canonicalize()
+            .unwrap();
+        assert!(
+            file.starts_with(project.path("store").canonicalize().unwrap()),
+            "{link}"
+        );
     }
+
+    let again = project.run("merge artifacts");
+    assert_eq!(again.fact("report"), merged.fact("report"));
 }
 
 #[test]

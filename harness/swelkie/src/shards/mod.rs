@@ -12,6 +12,7 @@
 //! when it starts and again when it ends. A shard that is killed therefore leaves a record that
 //! says so, instead of the results of an earlier attempt.
 
+mod gather;
 mod problem;
 mod read;
 mod record;
