@@ -64,6 +64,8 @@ struct Header<'a> {
     blocks: &'a [BlockRange],
     /// The id of the value that each anomaly refers to, if any.
     anomaly_values: Vec<Option<ValueId>>,
+    /// `true` if the run had not ended when the report was made.
+    in_progress: bool,
     /// The id of the value that each cause uses as its example, if any.
     example_values: Vec<Option<ValueId>>,
     latency_limits: Vec<LatencyLimit>,
@@ -276,6 +278,7 @@ impl<'a> Records<'a> {
             operations: self.operations.all.len(),
             blocks: &self.blocks.ranges,
             anomaly_values: self.anomaly_values(),
+            in_progress: self.archive.state == RunState::InProgress,
             example_values: self.example_values(),
             latency_limits: missed_latency_limits(report),
             omissions,

@@ -314,7 +314,7 @@ pub fn warnings(warnings: &[impl ToString]) -> Markup {
     let list = html! {
         ul {
             @for text in warnings.iter().map(ToString::to_string) {
-                li { (first_line(&text)) (further_lines(&text)) }
+                li { (with_code(&first_line(&text))) (further_lines(&text)) }
             }
         }
     };

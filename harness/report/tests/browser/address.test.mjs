@@ -76,3 +76,19 @@ test("back returns to the previous value, and arrow keys add no entries", async 
     assert.equal(await page.getByLabel("follow value").inputValue(), "7");
   });
 });
+
+test("back returns from the whole run to the filtered view", async () => {
+  await withPage(reportPath("lost"), {}, async (page) => {
+    await ready(page);
+    await showWholeRun(page);
+    await filterField(page, "node").selectOption({ label: "n1" });
+    await filterField(page, "type").selectOption({ label: "broadcast" });
+    await search(page, "message=4");
+    await showWholeRun(page);
+
+    await page.goBack();
+    await settled(page);
+    assert.equal(await page.inputValue("input[type=search]"), "message=4");
+    assert.deepEqual(await page.locator(".filter option:checked").allTextContents(), ["n1", "broadcast"]);
+  });
+});

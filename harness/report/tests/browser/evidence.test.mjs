@@ -112,7 +112,7 @@ test("operations that contradict each other are shown together, and found by num
     await page.click(".anomaly.current .proof button");
     assert.match(await textOf(page, ".event-details pre"), new RegExp(`^${names[0]} on`));
     assert.deepEqual(await listed(page.locator("#details .proof")), names);
-    assert.deepEqual((await drawnTexts(page)).filter((text) => text.startsWith("operation")), names);
+    assert.deepEqual((await drawnTexts(page)).filter((text) => text.startsWith("operation")).sort(), names);
 
     assert.match(await search(page, names[0]), /^0 messages and 2 other events/);
   });
@@ -233,4 +233,64 @@ test("narrow window shows all of the details", async () => {
     const { clientHeight, scrollHeight } = await page.locator("#details").evaluate(({ clientHeight, scrollHeight }) => ({ clientHeight, scrollHeight }));
     assert.ok(clientHeight > 200 && clientHeight === scrollHeight, `${clientHeight} of ${scrollHeight}`);
   }, { viewport: { width: 760, height: 800 } });
+});
+
+test("filter widens to the whole run, and a number matches whole", async () => {
+  await withReport("lost", async (page) => {
+    await openTab(page, "timeline");
+    await filterField(page, "type").selectOption({ label: "init" });
+    await settled(page);
+    assert.equal(await listedCount(page), 10);
+
+    await filterField(page, "type").selectOption({ label: "broadcast" });
+    await search(page, "message=1");
+    await page.locator(".entry .body").first().waitFor();
+    for (const body of await page.locator(".entry .body").allTextContents()) assert.match(body, /message=1\b/);
+  });
+});
+
+test("field of the followed value forgets its error, and stops following when it is empty", async () => {
+  await withReport("lost", async (page) => {
+    await openTab(page, "timeline");
+    const follow = async (text) => {
+      await page.getByLabel("follow value").fill(text);
+      await page.keyboard.press("Enter");
+      return [await textOf(page, "#diagram .announcement"), await textOf(page, "#diagram .period")].join("|");
+    };
+    assert.match(await follow("9999"), /^value 9999 does not occur/);
+    assert.match(await follow("7"), /^\|.*following value 7$/);
+    assert.doesNotMatch(await follow(""), /following/);
+  });
+});
+
+test("timeline marks the node and names the kill that the explanation cites", async () => {
+  const run = runWith(["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--nemesis", "kill", "--seed", "1"], { status: 1 });
+  const [cause] = (await load(reportPath(run))).report.causes;
+  const [, node, kill] = /^n(\d) acknowledged .* killed by (\S+)/.exec(cause.text);
+  await withReport(run, async (page) => {
+    await page.click(".cause.current .jump");
+    await page.waitForURL(new RegExp(`node=${node}\\b`));
+    const texts = await drawnTexts(page);
+    assert.ok(texts.some((text) => text.startsWith(kill)), `${texts}`);
+  });
+});
+
+test("blamed operation keeps its label if the others are too close", async () => {
+  const { causes, anomalies } = (await load(reportPath("staleRead"))).report;
+  const [blamed] = anomalies[causes[0].anomalies[0]].operations;
+  await withReport("staleRead", async (page) => {
+    await openTab(page, "timeline");
+    for (let step = 0; step < 6; step += 1) await page.locator("#diagram .timeline").press("-");
+    await settled(page);
+    assert.ok((await drawnTexts(page)).includes(`operation ${blamed}`));
+  }, { viewport: { width: 400, height: 800 } });
+});
+
+test("jump scrolls to the timeline on a narrow screen", async () => {
+  await withReport("lost", async (page) => {
+    await page.click(".cause.current .jump");
+    await settled(page);
+    const { y, height } = await page.locator("#timeline").boundingBox();
+    assert.ok(y >= 0 && y + height <= 601, `${y}`);
+  }, { viewport: { width: 640, height: 600 } });
 });

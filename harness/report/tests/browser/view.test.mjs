@@ -101,7 +101,8 @@ test("window in event order follows the time window, and is in the URL fragment"
 });
 
 test("unsafe text is escaped and truncated", () => {
-  assert.equal(escapeText("a\u202eb\u0000\u001b[31m\ufeff\u2066\n\u200b\ud800"), "a\\u{202e}b\\u{0}\\u{1b}[31m\\u{feff}\\u{2066}\\u{a}\\u{200b}\\u{d800}");
+  assert.equal(escapeText("a\u202eb\u0000\u001b[31m\ufeff\u2066\n\u200b\ud800"), "a\\u{202e}b\\u{0}\\u{1b}[31m\\u{feff}\\u{2066}\\u{a}\u200b\\u{d800}");
+  for (const joined of ["می\u200cخواهم", "👩\u200d💻"]) assert.equal(escapeText(joined), joined);
   assert.equal(escapeText("naïve → 日本"), "naïve → 日本");
   assert.equal(escapeText("x".repeat(12345), 3), "xxx… (12,345 characters)");
   assert.equal(escapeText(null), "null");

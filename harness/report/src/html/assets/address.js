@@ -1,5 +1,5 @@
 // Keeps the view and the URL fragment in sync, so that a view survives a reload and can be shared as
-// a link, and the back button returns to the previous tab, anomaly, value or message.
+// a link, and the back button returns to the previous tab, anomaly, value, filter or message.
 
 import { firstAnomaly } from "./anomalies.js";
 import { hasEventOrder } from "./axis.js";
@@ -67,7 +67,9 @@ export function syncWithUrl(run) {
 /** Returns the parts of the view whose change deserves a new entry in the browser's history. */
 function currentPlace() {
   const { anomaly, excerpt, value, row } = view.selection;
-  return { subject: [view.tab, anomaly, excerpt, value].join(), row };
+  const { endpoint, type, search } = view.settings;
+  // A search gets one entry, and not one for each letter.
+  return { subject: [view.tab, anomaly, excerpt, value, endpoint, type, search !== ""].join(), row };
 }
 
 /** Shows the view that a URL fragment describes, if it describes one. */

@@ -77,7 +77,7 @@ class Diagram {
     this.status = build("p", { class: "note period" });
     this.announcement = build("p", { class: "note announcement", "aria-live": "polite" });
     this.panel = document.getElementById("details");
-    this.bar = new FilterBar(run, (isNewSearch) => this.onFilter(isNewSearch), (text) => this.announce(text));
+    this.bar = new FilterBar(run, (isFromUser) => this.onFilter(isFromUser), (text) => this.announce(text));
     this.axisField = dropdown("axis", [["time", "time"], ["order", "event order"]], (name) => view.switchAxis(name));
     this.allEvents = button("Show unrelated events", () => showAllEvents(run), { hidden: true });
     this.minimap = overview(run);
@@ -146,18 +146,18 @@ class Diagram {
     this.plot.redraw();
   }
 
-  /** Handles a change of the filter. `isNewSearch` is true if the user has just searched for a text. */
-  onFilter(isNewSearch) {
+  /** Handles a change of the filter. `isFromUser` is false if it came with a link or the back button. */
+  onFilter(isFromUser) {
     const { run, list } = this;
     this.applyFilter();
-    if (!this.bar.filter.rows) return;
+    if (this.bar.filter.rows) {
+      const messages = this.mask.reduce((sum, passes) => sum + passes, 0);
+      const others = list.events.filter((event) => !isMessageEvent(run.events.kind[event])).length;
+      this.announce(`${pluralize(messages, "message")} and ${pluralize(others, "other event")} contain this text`);
+    }
+    if (!isFromUser) return;
 
-    const messages = this.mask.reduce((sum, passes) => sum + passes, 0);
-    const others = list.events.filter((event) => !isMessageEvent(run.events.kind[event])).length;
-    this.announce(`${pluralize(messages, "message")} and ${pluralize(others, "other event")} contain this text`);
-    if (!isNewSearch) return;
-
-    // If a search has no result in the window, move to the next one, or else to the last.
+    // If the filter has no result in the window, move to the next one, or else to the last.
     const { first, end } = this.axis.eventsIn(this.axis.viewport.window);
     const nearest = list.events[lowerBound(list.events, first)] ?? list.events.at(-1) ?? first;
     if (nearest < first || nearest >= end) showEvent(run, nearest);
@@ -251,7 +251,7 @@ class Diagram {
 
     if (anomaly && !path) {
       drawAnomalyLine(context, frame, anomaly);
-      labelOperations(context, frame, scene.operations.filter(({ index }) => anomaly.operations?.includes(index)));
+      labelOperations(context, frame, scene.operations, anomaly);
     }
     if (path) drawPath(context, frame, layout, path, row);
     else drawRelated(context, frame, layout, row);
@@ -361,11 +361,17 @@ function drawAnomalyLine(context, frame, anomaly) {
   if (x >= frame.left && x <= frame.right) drawText(context, escapeText(anomaly.kind, 40), x + (isInLeftHalf ? 5 : -5), frame.top + 9, style);
 }
 
-/** Outlines operations, and writes their names above them where there is room. */
-function labelOperations(context, frame, operations) {
+/**
+ * Outlines the operations of an anomaly, and writes their names above them where there is room. The
+ * operation at which the anomaly became visible is the one to blame, so it gets its name first.
+ */
+function labelOperations(context, frame, operations, anomaly) {
   const font = canvasFont(11, "bold");
-  let nextFree = frame.left;
-  for (const { index, box } of operations) {
+  const event = anomalyEvent(frame.run, anomaly);
+  const isBlamed = ({ index }) => frame.run.events.operations.completed[index] === event;
+  const cited = operations.filter(({ index }) => anomaly.operations?.includes(index));
+  const labels = [];
+  for (const { index, box } of cited.sort((a, b) => isBlamed(b) - isBlamed(a))) {
     context.strokeStyle = color("--bad");
     context.lineWidth = 1.5;
     context.strokeRect(box.x - 2, box.y - 2, box.width + 4, box.height + 4);
@@ -374,8 +380,9 @@ function labelOperations(context, frame, operations) {
     context.font = font;
     const { width } = context.measureText(text);
     const x = Math.min(Math.max(box.x, frame.left), frame.right - width - 2);
-    if (x < nextFree) continue;
-    nextFree = x + width + 6;
+    const end = x + width + 6;
+    if (labels.some((label) => x < label.end && label.x < end)) continue;
+    labels.push({ x, end });
     drawText(context, text, x, box.y - 10, { color: "--bad", font, halo: true });
   }
 }

@@ -79,11 +79,13 @@ export class FilterBar {
   #searched = "";
   /** The text that the user has typed, as opposed to one that came with a link or the back button. */
   #typed = null;
+  /** True if the user has just picked a node or a type. */
+  #isPicked = false;
   #controller = new AbortController();
 
   /**
-   * Calls `onChange(isNewSearch)` after each change of `filter`, with true if the results of a text
-   * that the user has typed have arrived. Calls `announce(text)` with status messages.
+   * Calls `onChange(isFromUser)` after each change of `filter`, with true if the user has made it in
+   * these controls. Calls `announce(text)` with status messages.
    */
   constructor(run, onChange, announce) {
     this.run = run;
@@ -93,8 +95,8 @@ export class FilterBar {
     const label = "Search events";
     this.search = build("input", { type: "search", placeholder: label, "aria-label": label, "aria-keyshortcuts": "/", input: () => this.#onInput() });
     const choices = (names) => [[-1, "all"], ...names.map((name, i) => [i, escapeText(name || "(none)", 40)])];
-    this.nodeField = dropdown("node", choices(run.endpoints.map(({ name }) => name)), (index) => view.set({ endpoint: Number(index) }));
-    this.typeField = dropdown("type", choices(run.kinds), (index) => view.set({ type: Number(index) }));
+    this.nodeField = dropdown("node", choices(run.endpoints.map(({ name }) => name)), (index) => this.#pick({ endpoint: Number(index) }));
+    this.typeField = dropdown("type", choices(run.kinds), (index) => this.#pick({ type: Number(index) }));
     this.element = build(
       "form",
       { class: "filter controls", role: "search", "aria-label": "Event filter", submit: (event) => event.preventDefault() },
@@ -118,7 +120,8 @@ export class FilterBar {
     this.nodeField.querySelector("select").value = endpoint;
     this.typeField.querySelector("select").value = type;
     if (search === this.#searched) {
-      this.onChange(false);
+      this.onChange(this.#isPicked);
+      this.#isPicked = false;
       return;
     }
 
@@ -134,6 +137,13 @@ export class FilterBar {
     this.#results = { rows: null, events: null };
     this.announce("");
     this.onChange(false);
+  }
+
+  #pick(setting) {
+    // A filter covers the whole run, as a search does.
+    showAllEvents(this.run);
+    this.#isPicked = true;
+    view.set(setting);
   }
 
   #onInput() {
@@ -163,8 +173,10 @@ function valueField(run, announce) {
   input.addEventListener("change", () => {
     const text = input.value.trim();
     const value = run.propagation.indexOf(text);
+    const isUnknown = value < 0 && text !== "";
+    announce(isUnknown ? `value ${escapeText(text, 60)} does not occur in this run` : "");
     if (value >= 0) followValue(run, value);
-    else if (text !== "") announce(`value ${escapeText(text, 60)} does not occur in this run`);
+    else if (text === "") showAllEvents(run);
   });
 
   const update = () => (input.value = view.selection.value >= 0 ? valueText(run, view.selection.value) : "");

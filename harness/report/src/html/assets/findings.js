@@ -53,7 +53,7 @@ export function mountFindings(run) {
     });
     cause.querySelector(".jump").addEventListener("click", () => {
       show(view.selection.anomaly);
-      view.setTab("timeline");
+      revealTimeline();
     });
   }
 
@@ -61,11 +61,11 @@ export function mountFindings(run) {
     button.addEventListener("click", () => {
       const { kind, time, node } = button.dataset;
       showIncident(run, { kind, time_ns: Number(time), node }, -1);
-      view.setTab("timeline");
+      revealTimeline();
     });
   }
   // Show the text in a quoted message as the timeline does.
-  for (const quote of document.querySelectorAll(":is(.violation, .cause, .anomaly) p > code")) {
+  for (const quote of document.querySelectorAll(":is(.violation, .cause, .anomaly) p > code, #warnings :is(code, .quoted p)")) {
     quote.textContent = escapeText(unescapeJson(quote.textContent), Infinity);
   }
   // A figure already shows the operations of its anomaly.
@@ -80,7 +80,14 @@ export function mountFindings(run) {
 
 function openInTimeline(run, index) {
   showAnomaly(run, index);
+  revealTimeline();
+}
+
+/** Opens the timeline, and scrolls to it. On a narrow screen, it lies below the explanations. */
+function revealTimeline() {
   view.setTab("timeline");
+  // The view shows the tab in the next frame, before this callback runs.
+  requestAnimationFrame(() => document.getElementById("timeline").scrollIntoView({ block: "nearest" }));
 }
 
 /** Expands the cause of the selected anomaly, and shows the anomaly in its tab. */

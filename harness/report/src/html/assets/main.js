@@ -22,6 +22,8 @@ import { escapeText } from "./text.js";
 import { mountTopology } from "./topology.js";
 import { view } from "./view.js";
 
+const MIN_RELOAD_MS = 5000;
+
 /** The plots, as `[id, hasData(run), mount(run, container)]`. `template.rs` places them in tabs. */
 const PLOTS = [
   ["diagram", () => true, mountDiagram],
@@ -66,6 +68,15 @@ async function start() {
   }
   status.textContent = "";
   requestAnimationFrame(() => (document.body.dataset.ready = "true"));
+  if (run.inProgress && location.protocol !== "file:") reloadLater();
+}
+
+/**
+ * Loads the page again, because a report cannot ask the server whether its run has ended. The
+ * address keeps the view. A large report waits longer, and loads for at most a tenth of the time.
+ */
+function reloadLater() {
+  setTimeout(() => location.reload(), Math.max(MIN_RELOAD_MS, 10 * performance.now()));
 }
 
 /**

@@ -31,6 +31,7 @@ export async function loadRun(read = embeddedReader()) {
     report: header.report,
     endpoints: header.endpoints,
     endpointIndex: (name) => index.get(name) ?? -1,
+    inProgress: header.in_progress,
     kinds: header.kinds,
     reasons: header.reasons,
     faults: header.faults,

@@ -140,9 +140,9 @@ export function showCause(run, index) {
     return;
   }
 
-  const node = value === run.anomalyValue(index) ? run.endpointIndex(anomaly.node) : -1;
+  const cause = causeOf(run, index);
   view.select({ anomaly: index });
-  showPath(run, value, node, causeOf(run, index));
+  showPath(run, value, run.endpointIndex(cause.example_node), cause);
 }
 
 /** Shows all messages of the run. The path of the repeated value would leave out its copies. */

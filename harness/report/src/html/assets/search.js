@@ -14,11 +14,12 @@ const SEARCH_BATCH_EVENTS = 50_000;
  */
 export async function searchRun(run, text, onProgress = () => {}, signal = null) {
   const literal = text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/\s+/g, "\\s+");
-  // The name of an operation must match whole, or `T3` would also find `T30`.
-  const isName = /^(T|operation\s+)\d+$/i.test(text);
-  const pattern = new RegExp(isName ? `\\b${literal}\\b` : literal, "i");
   // Search the times only for text that looks like one. Otherwise every number would match some.
   const includesTime = /\d\.\d/.test(text);
+  // A number must match whole, or `message=12` would also find 120. A time can leave out decimals.
+  const before = /^\d/.test(text) ? "(?<!\\d)" : "";
+  const after = /(?<![.\d])\d+$/.test(text) ? "(?!\\d)" : "";
+  const pattern = new RegExp(before + literal + after, "i");
   const isMatch = (event, payload = "") => {
     const { source, label, text: content } = describeEvent(run, event);
     const time = includesTime ? formatExactTime(run.events.time[event]) : "";

@@ -1,8 +1,8 @@
 // Text formatting: escapes untrusted text, and formats numbers with their units.
 
-// Control characters, bidirectional marks and zero-width characters, which could disrupt the
-// display. Apart from the tab, this includes all characters that `swelkie_protocol::text` escapes.
-const UNSAFE_CHARACTERS = /(?!\t)[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu;
+// The characters that `swelkie_protocol::text::needs_escape` escapes, apart from the tab, and lone
+// surrogates. Joiners are safe, and Persian words and emoji need them.
+const UNSAFE_CHARACTERS = /(?!\t)[\p{Cc}\p{Cs}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/gu;
 
 /** Escapes unsafe characters. Text longer than `max` is truncated, and its length is appended. */
 export function escapeText(text, max = 200) {

@@ -175,7 +175,7 @@ function drawFaults(context, frame, bands) {
       const next = fault.next ? frame.pixel(frame.axis.positionsOf(fault.next).from) : Infinity;
       const milestones = fault.lane === 0 ? milestoneMarks.map(({ time }) => frame.x(time)).filter((mark) => mark > x) : [];
       const end = Math.max(span.x + span.width, Math.min(next, frame.right, ...milestones));
-      const text = fault.overflow ? "" : fitText(context, escapeText(fault.summary ?? fault.name), end - x - 4);
+      const text = fault.overflow ? "" : fitText(context, faultLabel(fault), end - x - 4);
       context.fillStyle = color("--band-head");
       if (text) context.fillRect(x - 3, y, Math.min(context.measureText(text).width + 6, span.x + span.width - x + 3), height);
       drawText(context, text, x, y + height / 2 + 0.5);
@@ -197,6 +197,15 @@ function drawFaults(context, frame, bands) {
       drawText(context, label, left, LANE_HEIGHT / 2, { color: "--muted", halo: true });
     }
   });
+}
+
+/**
+ * Returns the label of a fault's bar, which may get cut off. Explanations cite a fault by its name.
+ * That name comes first for a node fault, because the tracks already show which nodes it hit.
+ */
+function faultLabel({ name, summary, on_links: isOnLinks }) {
+  if (!summary) return escapeText(name);
+  return escapeText(isOnLinks ? `${summary} (${name})` : `${name}: ${summary}`);
 }
 
 function faultAt(frame, x, y) {
