@@ -96,7 +96,7 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
     let empty_note = if arguments.store.exists() {
         ""
     } else {
-        " (no runs yet)"
+        " (which does not exist yet)"
     };
     eprintln!(
         "Serving {}{empty_note} at the URL below. Press Ctrl-C to stop.",

@@ -15,7 +15,7 @@ use super::pages::{self, MAX_TEXT_CHARS, display_path, path_url, run_url};
 use super::path::parameter;
 use super::saved::{self, SavedPage};
 use crate::listing::{Column, RunRow, format_start, state_label};
-use crate::page::{self, Page, PageKind};
+use crate::page::{self, Badge, Page, PageKind};
 use crate::render::REPORT;
 
 const RUNS_PER_PAGE: usize = 100;
@@ -83,6 +83,17 @@ impl Query {
         format!("/{separator}{}", parameters.join("&"))
     }
 
+    /// Returns `true` if the verdict of a saved page corresponds to the one that runs are filtered by.
+    fn selects(self, page: &SavedPage) -> bool {
+        let state = match page.entry.badge {
+            Some(Badge::Valid | Badge::Passed) => Some(RunState::Valid),
+            Some(Badge::Invalid | Badge::Failed) => Some(RunState::Invalid),
+            Some(Badge::Unknown | Badge::Incomplete) => Some(RunState::Unknown),
+            Some(Badge::NotRun | Badge::Running) | None => None,
+        };
+        self.verdict.is_none() || self.verdict == state
+    }
+
     /// Reads the runs of this page from the `names` in `store`, and the first run of the next page.
     fn read_runs(self, store: &Path, names: &[String], now: SystemTime) -> Vec<RunRow> {
         let matching = archive::newest_first(store, names)
@@ -112,17 +123,15 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
     });
     runs.truncate(RUNS_PER_PAGE);
 
-    let is_start_page = query.skip == 0 && query.verdict.is_none();
-    let saved_pages = if is_start_page {
-        saved::list(store)?
-    } else {
-        Vec::new()
-    };
+    let mut saved_pages = Vec::new();
+    if query.skip == 0 {
+        saved_pages = saved::list(store)?;
+        saved_pages.retain(|page| query.selects(page));
+    }
 
     let run_list = html! {
-        (verdict_filters(query))
         @if names.is_empty() {
-            p { "No runs yet. Start one with " code { "swelkie test" } "." }
+            (empty_store(store))
         } @else if runs.is_empty() {
             p { "No runs match. " a href="/" { "Show all runs" } }
         } @else {
@@ -132,6 +141,7 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
     };
     let body = html! {
         div #live {
+            (verdict_filters(query))
             @if !saved_pages.is_empty() {
                 @let table = saved_page_table(&saved_pages);
                 (page::section("pages", "Suites, hunts and experiments", table))
@@ -147,6 +157,23 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
         facts: Vec::new(),
         body,
     }))
+}
+
+/// Explains why `store` has no runs. Its full path helps the reader to notice a wrong `--store`.
+fn empty_store(store: &Path) -> Markup {
+    let path = std::path::absolute(store).unwrap_or_else(|_| store.to_owned());
+    let path = page::safe_line(&path.to_string_lossy());
+    html! {
+        @if store.exists() {
+            p { "No runs yet in " code { (path) } "." }
+        } @else {
+            p.warn { "The directory " code { (path) } " does not exist." }
+        }
+        p {
+            "Start a run with " code { "swelkie test" } ", or choose another directory with "
+            code { "swelkie serve --store DIR" } "."
+        }
+    }
 }
 
 fn saved_page_table(pages: &[SavedPage]) -> Markup {
@@ -261,12 +288,12 @@ fn cell(run: &RunRow, column: Column) -> Markup {
             }
         }
         Column::Verdict => html! {
-            td {
+            td.expected[run.as_expected == Some(true)].unexpected[run.as_expected == Some(false)] {
                 @match pages::badge(run.verdict) {
                     Some(badge) => (badge.render()),
                     None => span.verdict.warn { (state_label(run.verdict)) },
                 }
-                @if run.skipped.is_some() { " " div.warn { "(skipped)" } }
+                @if let Some(remark) = run.remark() { " " div.warn { (remark) } }
             }
         },
         // These cells wrap, so that the last columns stay in view.

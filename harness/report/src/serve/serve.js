@@ -30,6 +30,13 @@ function update(old, fresh) {
   while (old.childNodes.length > children.length) old.lastChild.remove();
 }
 
+/** Loads the page again, and starts at its top, which has the verdict. */
+function showVerdict() {
+  history.scrollRestoration = "manual";
+  scrollTo(0, 0);
+  location.reload();
+}
+
 async function refresh() {
   const start = performance.now();
   try {
@@ -38,11 +45,11 @@ async function refresh() {
       const fresh = new DOMParser().parseFromString(page, "text/html").getElementById("live");
       connection.textContent = "";
       // The page of a finished run has no `#live` element, so load that page in full.
-      if (!fresh) return location.reload();
+      if (!fresh) return showVerdict();
       update(live, fresh);
     }
   } catch {
-    connection.textContent = "connection lost; retrying";
+    connection.textContent = "The server has stopped. Run “swelkie serve” again, and open the URL that it prints.";
   }
   // Back off for large runs, so that the server spends at most a tenth of its time on this page.
   setTimeout(refresh, Math.max(1000, 10 * (performance.now() - start)));

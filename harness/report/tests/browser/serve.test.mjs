@@ -248,3 +248,39 @@ test("updates of the list keep the reader's place", SLOW, async (context) => {
   assert.ok(after.hasFocus && Math.abs(after.y - before.y) < 20, JSON.stringify([before, after]));
   assert.ok(await page.locator("#runs .scroll").evaluate((table) => table.scrollLeft > 0));
 });
+
+test("filter finds a failed suite, and a long table keeps its headings", SLOW, async (context) => {
+  const store = scratch();
+  runSwelkie(["test", "-w", "broadcast", "--builtin", "broken-never-gossip", "--sim", "--time-limit", "2", "--seed", "1", "--stress-count", "30", "--no-report", "--store", store], 1);
+  const suite = join(scratch(), "ci.toml");
+  writeFileSync(suite, `test = [{ name = "one", workload = "broadcast", builtin = "broken-never-gossip", sim = true, seeds = 2 }]`);
+  runSwelkie(["suite", suite, "--store", store], 1);
+  const page = await logIn(context, store);
+  await page.getByRole("link", { name: "valid", exact: true }).click();
+  await page.getByText("No runs match").waitFor();
+  assert.equal(await page.locator("#pages").count(), 0);
+
+  await page.getByRole("link", { name: "INVALID", exact: true }).click();
+  await page.locator("#pages").getByRole("link", { name: "ci", exact: true }).waitFor();
+  await page.locator("#runs tbody tr").last().scrollIntoViewIfNeeded();
+  assert.ok((await page.locator("#runs th").first().boundingBox()).y >= 0);
+});
+
+test("open report of a live run gets its verdict, and the list says how to restart the server", SLOW, async (context) => {
+  const store = scratch();
+  const page = await logIn(context, store);
+  // The checker keeps the run in progress until the report is open.
+  const checker = join(scratch(), "wait");
+  writeFileSync(checker, `#!/bin/sh\nuntil [ -e ${checker}.go ]; do sleep 0.05; done\n`, { mode: 0o755 });
+  spawn(swelkie(), ["test", "-w", "echo", "--builtin", "echo", "--time-limit", "1", "--checker", checker, "-q", "--store", store], { stdio: "ignore" });
+  await page.click("#runs td a");
+  await page.getByRole("link", { name: "Report", exact: true }).click();
+  await page.locator("h1 .verdict", { hasText: "Running" }).waitFor();
+  writeFileSync(`${checker}.go`, "");
+  await page.locator("h1 .verdict.good").waitFor({ timeout: 100000 });
+
+  await page.getByRole("link", { name: "All results" }).click();
+  await page.locator("#runs").waitFor();
+  await page.context().setOffline(true);
+  await page.getByText("Run “swelkie serve” again").waitFor();
+});

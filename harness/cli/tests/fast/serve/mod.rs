@@ -196,7 +196,8 @@ fn store_may_be_created_after_startup() {
     let directory = temp_dir();
     let store = directory.path().join("store");
     let server = Server::start(&store);
-    assert!(server.page("/").contains("No runs yet"));
+    let page = server.page("/");
+    assert!(page.contains("store</code> does not exist"), "{page}");
     let run = simulate(&store, 1, |_| ());
     assert!(server.page("/").contains(&url_path(&run)));
 }
