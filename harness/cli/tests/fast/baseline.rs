@@ -181,7 +181,7 @@ fn limit_applies_to_the_mean_and_not_to_each_run() {
     let summary = check([1.0, 0.5, 1.0], 1);
     assert_says(
         &summary,
-        "a limit that refers to the baseline is not met in 3 runs",
+        "the mean of 3 runs misses a limit that refers to the baseline",
     );
     assert_says(&summary, "Chance could explain that, so try more seeds");
     assert_says(&summary, "worst run cost, seed 8");

@@ -146,7 +146,7 @@ pub(super) fn headline(results: &Results) -> String {
         let validity = results.tests.first().map(TestResults::relative_validity);
         return match validity {
             Some(Validity::Invalid) if counts.failed == 0 => format!(
-                "a limit that refers to the baseline is not met in {}",
+                "the mean of {} misses a limit that refers to the baseline",
                 counted(counts.total(), "run", "runs")
             ),
             _ => runs,
