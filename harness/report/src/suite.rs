@@ -227,6 +227,7 @@ impl SuiteSummary<'_> {
                                 Some((figure, range)) => {
                                     (safe_line(figure)) " " small.range { (safe_line(range)) }
                                 }
+                                None if column == 0 => (page::breakable(&safe_line(cell))),
                                 None => { (safe_line(cell)) }
                             }
                         }

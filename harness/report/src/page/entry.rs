@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Badge, Page, PageKind};
 
-/// The header of a saved [`Page`], without its facts.
+/// The header of a saved [`Page`], without its facts and further sentences.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PageEntry {
     pub kind: PageKind,
@@ -24,7 +24,7 @@ impl From<&Page> for PageEntry {
             kind: page.kind,
             badge: page.badge,
             subject: page.subject.clone(),
-            headline: page.headline.replace('\n', " "),
+            headline: page.headline.lines().next().unwrap_or_default().to_owned(),
         }
     }
 }

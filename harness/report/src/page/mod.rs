@@ -304,6 +304,16 @@ pub(crate) fn with_code(text: &str) -> Markup {
     }
 }
 
+/// Renders a name such as `hub:up=timed,down=50ms`, and lets a line break after its punctuation.
+pub(crate) fn breakable(name: &str) -> Markup {
+    html! {
+        @for (index, part) in name.split_inclusive(['/', ':', ',']).enumerate() {
+            @if index > 0 { wbr; }
+            (part)
+        }
+    }
+}
+
 /// Renders the section for warnings, or nothing if there are none.
 #[must_use]
 pub fn warnings(warnings: &[impl ToString]) -> Markup {

@@ -280,7 +280,7 @@ fn cell(run: &RunRow, column: Column) -> Markup {
             };
             html! {
                 td.prose {
-                    a href=(url) { (column.cell(run)) }
+                    a href=(url) { (page::breakable(&column.cell(run))) }
                     br;
                     span.muted { (excerpt(&run.headline, MAX_TEXT_CHARS)) }
                     (pages::skip_note(run))
@@ -297,7 +297,7 @@ fn cell(run: &RunRow, column: Column) -> Markup {
             }
         },
         // These cells wrap, so that the last columns stay in view.
-        Column::Test | Column::Target => html! { td.name { (column.cell(run)) } },
+        Column::Test | Column::Target => html! { td.name { (page::breakable(&column.cell(run))) } },
         Column::Start | Column::Faults => html! { td.words { (column.cell(run)) } },
         _ => html! { td.number[column.is_numeric()] { (column.cell(run)) } },
     }
