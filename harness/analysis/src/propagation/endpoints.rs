@@ -17,7 +17,7 @@ pub(super) enum EndpointKind {
 /// A set of links between endpoints.
 #[derive(Clone, Copy)]
 pub(crate) enum Links {
-    /// The links on which any value was sent.
+    /// The links on which a value was sent to an endpoint that lacked it.
     Used,
     /// The links on which any message was sent, and those of the topology.
     Possible,
@@ -33,7 +33,7 @@ pub(super) struct Endpoints {
     index: FxHashMap<NodeId, u32>,
     /// For each endpoint, its neighbors in the topology and the senders of messages to it.
     upstream: Vec<BTreeSet<u32>>,
-    /// For each endpoint, the senders of values to it.
+    /// For each endpoint, the senders of values that it lacked.
     suppliers: Vec<BTreeSet<u32>>,
     has_topology: bool,
 }
@@ -98,7 +98,7 @@ impl Endpoints {
         }
     }
 
-    /// Records that a value was sent from one endpoint to another.
+    /// Records that one endpoint has sent a value to another that lacked it.
     pub(super) fn record_supplier(&mut self, from: u32, to: u32) {
         if from != to {
             self.suppliers[to as usize].insert(from);

@@ -101,6 +101,7 @@ pub struct Propagation {
     endpoints: Endpoints,
     manifest: Option<Manifest>,
     all_losses: bool,
+    longest_hold: Option<Nanos>,
 }
 
 impl Propagation {
@@ -241,6 +242,12 @@ impl Propagation {
         self.endpoints
             .upstream(endpoint as u32, links)
             .map(|peer| peer as usize)
+    }
+
+    /// Returns the longest time from the arrival of a value at an endpoint until that endpoint sent
+    /// the value to one that lacked it. Returns `None` if no value was ever passed on.
+    pub(crate) fn longest_hold(&self) -> Option<Nanos> {
+        self.longest_hold
     }
 
     /// Returns the latest time at which any value first reached any node or service.

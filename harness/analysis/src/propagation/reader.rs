@@ -142,6 +142,7 @@ pub(super) fn skipped(query: &Query, reason: &str) -> Propagation {
         endpoints,
         manifest: None,
         all_losses: true,
+        longest_hold: None,
     }
 }
 
@@ -198,6 +199,8 @@ struct PropagationReader<'a> {
     manifest: Option<Manifest>,
     /// The number of drops of traced values, if details were requested.
     losses: usize,
+    /// See [`Propagation::longest_hold`].
+    longest_hold: Option<Nanos>,
     /// The values in the last message that was parsed.
     parsed_values: Vec<ValueId>,
     /// The sender of that message, if it is a node or service and the body is well formed.
@@ -227,6 +230,7 @@ impl<'a> PropagationReader<'a> {
             carriers: None,
             manifest: is_detailed.then(Manifest::new),
             losses: 0,
+            longest_hold: None,
             parsed_values: Vec::new(),
             last_sender: None,
             last_body: Vec::new(),
@@ -244,7 +248,7 @@ impl<'a> PropagationReader<'a> {
         }
         if let Some(src) = src {
             self.message_counts.with_values += 1;
-            self.endpoints.record_supplier(src, dest);
+            self.record_supply(at.time, src, dest);
         }
 
         ValueMessage {
@@ -255,6 +259,19 @@ impl<'a> PropagationReader<'a> {
             sender: sender.into(),
             was_dropped: false,
             legs: self.traces.on_send(at.time, &self.parsed_values, src, dest),
+        }
+    }
+
+    /// Records the link of the message that was parsed last, and how long `src` had held its values.
+    /// Ignores the values that `dest` already has, so that an acknowledgment does not count.
+    fn record_supply(&mut self, sent: Nanos, src: u32, dest: u32) {
+        for &value in &self.parsed_values {
+            if self.arrivals.first_arrival(value, dest as usize).is_none() {
+                self.endpoints.record_supplier(src, dest);
+                let received = self.arrivals.first_arrival(value, src as usize);
+                let hold = received.map(|received| sent.saturating_sub(received));
+                self.longest_hold = self.longest_hold.max(hold);
+            }
         }
     }
 
@@ -362,6 +379,7 @@ impl<'a> PropagationReader<'a> {
             traces: self.traces,
             endpoints: self.endpoints,
             manifest: self.manifest,
+            longest_hold: self.longest_hold,
             all_losses: self.losses <= MAX_LOSSES,
         }
     }

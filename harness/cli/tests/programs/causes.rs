@@ -469,6 +469,21 @@ fn restart_is_blamed_if_the_nodes_ignore_the_topology() {
 }
 
 #[test]
+fn restart_is_not_blamed_if_the_nodes_never_pass_a_value_on() {
+    let faults = "{ kind = 'restart', targets = 'next', at = '500ms', every = '500ms' }";
+    let report = simulate_faults(Run::sim("broadcast", "broken-never-gossip"), faults);
+    let cause = report
+        .causes
+        .iter()
+        .find(|cause| cause.key == "lost/never-sent");
+    assert!(
+        cause.unwrap().faults.is_empty(),
+        "{}",
+        explanations(&report)
+    );
+}
+
+#[test]
 fn values_beyond_the_traced_ones_are_not_said_to_have_no_cause() {
     let run = Run::sim("broadcast", "broken-never-gossip").nodes(2);
     let run = run.with(|options| {

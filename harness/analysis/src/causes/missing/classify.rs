@@ -589,17 +589,23 @@ impl<'a> Classifier<'a> {
         evidence
     }
 
-    /// Returns the restart of one possible sender, if every one of them restarted after it had
+    /// Returns the restart of one possible sender, if every one of them restarted soon after it had
     /// received the value. Otherwise a restart is not to blame.
     fn restart_of_all_senders(&self, path: &Path, gap: &Gap) -> Option<&'a NodeOutage<'a>> {
+        // A sender that has kept a value for twice as long as any other was not about to send it.
+        let longest_hold = self.propagation.longest_hold();
+        let patience = longest_hold.map_or(Nanos::MAX, |hold| 2 * hold + REACTION_TIME);
+
         let restarts: Option<Vec<&NodeOutage>> = gap
             .border
             .iter()
             .filter(|&&peer| !self.outages.stayed_down(peer))
             .map(|&peer| {
-                self.outages
-                    .after(&path.arrivals[path.first_arrival(peer)?])
-                    .first()
+                let arrival = &path.arrivals[path.first_arrival(peer)?];
+                self.outages.after(arrival).first().filter(|outage| {
+                    let killed = outage.killed().unwrap_or(arrival.at_ns);
+                    killed.saturating_sub(arrival.at_ns) <= patience
+                })
             })
             .collect();
         restarts?.first().copied()

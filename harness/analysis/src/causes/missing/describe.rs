@@ -285,7 +285,7 @@ impl<'a> Group<'a> {
         };
         if loss.evidence.cause == LossCause::NotResumed {
             return format!(
-                ". A restart can explain some of them, but not all. For example, {}",
+                ". A restart may explain some of them, but not all. For example, {}",
                 self.describe_sender_outage(loss)
             );
         }

@@ -47,7 +47,7 @@ pub(super) fn find(
     );
 
     let mut groups = group_by_cause(missing, propagation, &classifier);
-    merge_incidental_restarts(&mut groups);
+    merge_incidental_restarts(&mut groups, propagation);
     discard_unconfirmed_restarts(&mut groups);
     discard_retries_of_failed_nodes(&mut groups, &records.failed_nodes());
 
@@ -157,7 +157,7 @@ fn group_by_cause<'a>(
 /// Reclassifies values whose sender restarted ([`LossCause::NotResumed`]), if other values went
 /// missing in the same way without a restart. The restart may then be incidental, so these values
 /// join the group of those others.
-fn merge_incidental_restarts(groups: &mut Groups) {
+fn merge_incidental_restarts(groups: &mut Groups, propagation: &Propagation) {
     let (not_resumed, others): (Groups, Groups) = std::mem::take(groups)
         .into_iter()
         .partition(|((cause, _), _)| *cause == LossCause::NotResumed);
@@ -170,7 +170,7 @@ fn merge_incidental_restarts(groups: &mut Groups) {
                 .find(|&cause| groups.contains_key(&(cause, kind.clone())))
                 .unwrap_or(LossCause::NotResumed);
             if cause != LossCause::NotResumed {
-                discount_restart(&mut case, cause);
+                discount_restart(&mut case, cause, propagation);
             }
             groups.entry((cause, kind.clone())).or_default().push(case);
         }
@@ -178,12 +178,13 @@ fn merge_incidental_restarts(groups: &mut Groups) {
 }
 
 /// Keeps only the evidence that shows `cause` without a restart.
-fn discount_restart(case: &mut Case, cause: LossCause) {
+fn discount_restart(case: &mut Case, cause: LossCause, propagation: &Propagation) {
     case.nodes
         .retain(|evidence| cause_without_restart(evidence) == cause);
 
-    // Dropped messages are a cause of their own. If nothing was sent, the restart is the only lead.
-    if cause == LossCause::NotRetried {
+    // Keep the restart as a lead for the example, unless dropped messages explain the loss, or the
+    // nodes never pass a value on.
+    if cause == LossCause::NotRetried || propagation.longest_hold().is_none() {
         for evidence in &mut case.nodes {
             evidence.outages.clear();
         }
