@@ -117,9 +117,11 @@ impl<'a> Explainer<'a> {
 
         if let Some(source) = &reduction.failed_source {
             text += &self.describe_failed_source(source);
-        } else if let Some(write) = reduction.later_write {
+        }
+        if let Some(write) = reduction.later_write {
             text += &self.describe_later_write(write);
-        } else if let Some(expected) = blamed.call.operation.expected()
+        } else if reduction.failed_source.is_none()
+            && let Some(expected) = blamed.call.operation.expected()
             && expected != INITIAL
             && !self.has_writer(expected, blamed)
         {
@@ -228,12 +230,18 @@ impl<'a> Explainer<'a> {
         })
     }
 
-    /// Describes the first write of the value that the blamed operation observed too early, to
-    /// continue a sentence.
+    /// Describes the first write of the value that the blamed operation observed too early.
     fn describe_later_write(&self, write: &KeyAccess) -> String {
         let operation = self.operation(write);
         format!(
-            "; the first write of that value began only later: c{}'s {}{}",
+            ". A write of {} began only later: c{}'s {}{}",
+            self.value(
+                write
+                    .call
+                    .operation
+                    .written()
+                    .expect("a write has a new value")
+            ),
             operation.client,
             self.label(write.call.operation),
             self.history.when("at", operation.invoked)

@@ -199,12 +199,13 @@ impl Builder<'_> {
             calls,
             excerpt,
             only_node,
+            failed_source,
             later_write,
             ..
         } = self.reduction;
         let offender = excerpt.blamed;
 
-        if let Some(write) = later_write {
+        if let (Some(write), None) = (later_write, failed_source) {
             return Reason::WrittenLater {
                 write: write.operation(),
             };

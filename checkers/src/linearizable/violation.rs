@@ -61,7 +61,7 @@ pub(super) struct Reduction<'a> {
     pub only_node: bool,
     pub failed_source: Option<FailedSource>,
     /// The first write of the value that the blamed call observed, if that write began only after
-    /// the call had ended, and no failed write accounts for the value.
+    /// the call had ended. Failed writes do not count.
     pub later_write: Option<&'a KeyAccess>,
 }
 
@@ -96,10 +96,7 @@ impl<'a> Reduction<'a> {
             blamed,
             prefix_end,
         );
-        let later_write = match failed_source {
-            Some(_) => None,
-            None => violation.later_write(entries[blamed]),
-        };
+        let later_write = violation.later_write(entries[blamed]);
         Reduction {
             entries,
             calls,

@@ -91,6 +91,7 @@ fn failed_write_of_an_observed_value_is_shown() {
     for (operations, claim, failed) in [
         ("0 write 1; 1 cas [1,2] fail; 2 read 2", only, 1),
         ("0 write 2 fail; 1 read 2", only, 0),
+        ("0 write 2 fail; 1 read 2; 0 write 2", "began only later", 0),
         ("0 write 2 fail; 1 cas [2,3]", only, 0),
         (
             "0 write 2; 0 write 1; 1 write 2 fail; 2 read 2",
