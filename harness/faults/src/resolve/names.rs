@@ -171,7 +171,7 @@ impl Resolver<'_> {
         }
         if text == NEXT {
             return error_at(name.span(), "`next` is not valid here")
-                .with_help(r#"write targets = "next", which takes the nodes in turn"#);
+                .with_help(r#"it needs a kind of fault that has targets, as in targets = "next""#);
         }
 
         // The name has no meaning at all, so list the valid names and suggest the closest one.
