@@ -106,8 +106,11 @@ pub(crate) fn run(
 }
 
 fn explain_empty_list(store: &Path, stored_runs: usize) -> String {
+    let exists = store.exists();
     let store = store.display();
-    if stored_runs == 0 {
+    if !exists {
+        format!("No runs in {store}, which does not exist. Create one with `swelkie test`.\n")
+    } else if stored_runs == 0 {
         format!("No runs in {store}. Create one with `swelkie test`.\n")
     } else {
         format!("None of the {stored_runs} runs in {store} matches the filters.\n")
