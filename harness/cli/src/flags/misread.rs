@@ -310,7 +310,7 @@ mod tests {
         for command in [
             "test",
             "hunt suite.toml",
-            "compare",
+            "compare suite.toml",
             "doctor audit",
             "lab threshold",
         ] {

@@ -19,7 +19,7 @@ const OUTPUT_OPTIONS: [&str; 6] = [
     "--keep failed --store elsewhere --no-report --junit junit.xml --ci gitlab --quiet",
     "--no-report --log-stderr --log-net-send --log-net-recv",
     "--no-report --no-messages",
-    "--no-report --baseline none",
+    "--no-report --baseline none --save-baseline baseline.json",
 ];
 
 fn metrics(report: &Value) -> &Map<String, Value> {
