@@ -24,7 +24,7 @@ use swelkie_report::summary::Overview;
 use swelkie_store::output::{OutputFile, OutputKind};
 
 use super::arguments::{CiRule, RunnerArguments};
-use super::error::{bail_usage, error_message, exit_status};
+use super::error::{bail_usage, error_message, exit_status, usage_error};
 use super::suite::is_challenge;
 use super::{output, print, terminal};
 
@@ -44,6 +44,8 @@ pub(crate) struct Reporter {
     to_stderr: bool,
     /// `true` once the final reports are written.
     is_finished: bool,
+    /// The reason why the final JUnit file could not be written.
+    junit_error: Option<anyhow::Error>,
 }
 
 impl Reporter {
@@ -76,6 +78,14 @@ impl Reporter {
                 reporter.finish(exit_status(error));
             }
         }
+
+        // A command that has failed keeps its own exit status.
+        if let Some(error) = reporter.junit_error {
+            if matches!(result, Ok(ExitStatus::Success)) {
+                return Err(error);
+            }
+            warn_on_error(Err(error));
+        }
         result
     }
 
@@ -97,6 +107,7 @@ impl Reporter {
             overview: Overview::default(),
             to_stderr: arguments.json,
             is_finished: false,
+            junit_error: None,
         };
         if arguments.dry_run {
             return Ok(reporter);
@@ -152,7 +163,7 @@ impl Reporter {
             case.compact();
             self.results.cases.push(case);
         }
-        // Ignore a write error here. `finish` writes the file again, and warns if it cannot.
+        // Ignore a write error here. `finish` writes the file again, and keeps that error.
         let _ = self.checkpoint();
     }
 
@@ -181,7 +192,7 @@ impl Reporter {
 
     fn write_final_reports(&mut self) {
         self.is_finished = true;
-        warn_on_error(self.write_junit());
+        self.junit_error = self.write_junit().err();
 
         let annotations = ci::annotations(self.provider, &self.results);
         let written = if self.to_stderr {
@@ -211,7 +222,7 @@ impl Reporter {
             return Ok(());
         };
         let xml = ci::junit(&self.results, &Attachments::for_case);
-        Ok(file.write(xml)?)
+        file.write(xml).map_err(usage_error)
     }
 
     /// Appends to the step summary. Other commands may already have used part of its size limit.

@@ -24,7 +24,7 @@ use swelkie_store::output::{OutputFile, OutputKind};
 
 use self::template::Template;
 use crate::arguments::TestArguments;
-use crate::error::bail_usage;
+use crate::error::{bail_usage, usage_error};
 use crate::flags::{OUTPUT, TARGET, TestFlags, hide_defaults, list_only};
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
@@ -274,7 +274,7 @@ fn write_csv(ranking: &Ranking, file: &OutputFile) -> Result<()> {
 
     let mut csv = Vec::new();
     ranking.csv(&mut csv)?;
-    Ok(file.write(csv)?)
+    file.write(csv).map_err(usage_error)
 }
 
 impl Comparison {

@@ -84,6 +84,17 @@ fn name_is_not_a_formula_in_a_comparison() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+fn failed_write_names_the_file_and_is_no_internal_error() {
+    let (project, commands) = commands();
+    for command in commands {
+        let result = project.run(&format!("{command} /dev/full"));
+        assert_eq!(result.status, 254, "{result}");
+        assert!(result.stderr.contains("cannot write /dev/full"), "{result}");
+    }
+}
+
+#[test]
 fn output_can_go_to_a_pipe() {
     let (project, commands) = commands();
     let parts = ["</testsuites>", "\nhub,sim,valid,", "</html>", "</html>"];

@@ -113,8 +113,9 @@ impl Block {
         ]
     }
 
-    /// Returns the keys of all conditions, in the order of [`Block::conditions`].
-    pub(super) fn keys() -> [&'static str; 19] {
+    /// Returns the keys of all conditions, always in the same order.
+    #[must_use]
+    pub fn keys() -> [&'static str; 19] {
         Block::default().conditions().map(|(key, _)| key)
     }
 

@@ -5,6 +5,8 @@
 
 use std::fmt;
 
+use super::tables;
+
 /// The kind of an [`OutputFile`](super::OutputFile).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutputKind {
@@ -23,7 +25,10 @@ pub enum OutputKind {
     /// The lab's `metrics.csv`.
     Metrics,
     /// The lab's `thresholds.csv`.
-    Thresholds,
+    Thresholds {
+        /// The names of the lab's conditions, any of which can have a column.
+        conditions: &'static [&'static str],
+    },
     /// The lab's `settings.csv`.
     Settings,
     /// An empty file, whose name says something about its directory.
@@ -53,12 +58,10 @@ impl OutputKind {
                 has_keys(["tests", "repetition", "validity"])
                     || has_keys(["headline", "exit_status", "validity"])
             }
-            OutputKind::Comparison => {
-                has_columns(start, &["node", "mode", "validity", "runs", "warnings"])
-            }
-            OutputKind::Metrics => has_columns(start, &["no-effect", "metric", "value", "cut-off"]),
-            OutputKind::Thresholds => has_columns(start, &["no-effect", "parameter", "falling"]),
-            OutputKind::Settings => has_columns(start, &["setting", "enough", "still-spreading"]),
+            OutputKind::Comparison => tables::is_comparison(start),
+            OutputKind::Metrics => tables::is_metrics(start),
+            OutputKind::Thresholds { conditions } => tables::is_thresholds(start, conditions),
+            OutputKind::Settings => tables::is_settings(start),
             OutputKind::Marker => start.is_empty(),
         }
     }
@@ -75,20 +78,11 @@ impl fmt::Display for OutputKind {
             OutputKind::Baseline => "a baseline",
             OutputKind::Comparison => "a comparison",
             OutputKind::Metrics => "a table of metrics",
-            OutputKind::Thresholds => "a table of thresholds",
+            OutputKind::Thresholds { .. } => "a table of thresholds",
             OutputKind::Settings => "a table of settings",
             OutputKind::Marker => "a marker",
         })
     }
-}
-
-/// Returns `true` if the header of `csv` has the `columns`. It may have others, which depend on the
-/// release and on the parameters that were varied.
-fn has_columns(csv: &str, columns: &[&str]) -> bool {
-    let header = csv.lines().next().unwrap_or_default();
-    columns
-        .iter()
-        .all(|column| header.split(',').any(|name| name == *column))
 }
 
 /// Returns `true` if `xml` is a JUnit report that Swelkie wrote, or one without any tests.

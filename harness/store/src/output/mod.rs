@@ -3,10 +3,15 @@
 //! An [`OutputFile`] replaces only an empty file, or what Swelkie wrote earlier as the same
 //! [kind](OutputKind) of output. Create it before the work starts, so that a refusal wastes nothing.
 //!
+//! A file that the user has named is written in place, as other tools do it. A rename would fail for
+//! a file that is mounted by itself, and would change the file's owner and break its hard links. A
+//! file in a store is replaced atomically, because `swelkie serve` may be reading it.
+//!
 //! The directory of a run, a suite or a hunt is new, and has nothing of the user's while its command
 //! runs. Those files are written with [`regular_file`].
 
 mod kind;
+mod tables;
 #[cfg(test)]
 mod tests;
 
@@ -50,7 +55,7 @@ impl OutputFile {
 
         if let Some(target) = &output.target() {
             ensure_replaceable(target, kind)
-                .and_then(|()| regular_file::create_draft(target))
+                .and_then(|()| ensure_writable(target))
                 .map_err(|error| cannot_write(path, &error))?;
         }
         Ok(output)
@@ -90,15 +95,20 @@ impl OutputFile {
         target.is_some_and(|target| target.metadata().is_ok_and(|file| file.len() > 0))
     }
 
-    /// Replaces the file atomically, or appends to the stream.
+    /// Replaces the contents of the file, or appends to the stream.
     ///
     /// # Errors
     /// Returns an error that names the path if the write fails, or if other contents have appeared
-    /// there in the meantime. A file then stays as it was.
+    /// there in the meantime. Those contents then stay as they are.
     pub fn write(&self, contents: impl AsRef<[u8]>) -> io::Result<()> {
         let written = match &self.target() {
-            Some(target) => ensure_replaceable(target, self.kind)
-                .and_then(|()| regular_file::replace(target, contents)),
+            Some(target) => ensure_replaceable(target, self.kind).and_then(|()| {
+                if self.is_named {
+                    fs::write(target, contents)
+                } else {
+                    regular_file::replace(target, contents)
+                }
+            }),
             None => {
                 open_stream(&self.path).and_then(|mut stream| stream.write_all(contents.as_ref()))
             }
@@ -167,7 +177,8 @@ fn ensure_replaceable(path: &Path, kind: OutputKind) -> io::Result<()> {
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, reason));
     }
 
-    // A rename would ignore the permissions with which the user has protected the file.
+    // Check the permissions with which the user has protected the file, because they stop neither
+    // a rename nor root.
     if entry.permissions().readonly() {
         let reason = "the file is read-only";
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
@@ -175,8 +186,17 @@ fn ensure_replaceable(path: &Path, kind: OutputKind) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the file to which `path` leads, which need not exist. Replacing a link itself would leave
-/// an earlier result in that file.
+/// Checks that the file at `path` can be written or created, and leaves it as it is.
+fn ensure_writable(path: &Path) -> io::Result<()> {
+    if path.exists() {
+        File::options().write(true).open(path)?;
+    } else {
+        regular_file::create_draft(path)?;
+    }
+    Ok(())
+}
+
+/// Returns the file to which `path` leads, which need not exist.
 fn follow_links(path: &Path) -> PathBuf {
     let mut path = path.to_owned();
     for _ in 0..MAX_LINKS {

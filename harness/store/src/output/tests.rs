@@ -7,7 +7,7 @@ const KIND: OutputKind = OutputKind::Comparison;
 const TABLE: &str = "node,mode,validity,runs,failed,msgs,warnings\nhub,sim,valid,1,0,2,\n";
 
 #[test]
-fn earlier_output_is_replaced_atomically_and_keeps_its_permissions() {
+fn named_output_is_written_in_place() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("table.csv");
     fs::write(&path, TABLE).unwrap();
@@ -19,9 +19,24 @@ fn earlier_output_is_replaced_atomically_and_keeps_its_permissions() {
     output.write("new").unwrap();
 
     assert_eq!(fs::read_to_string(&path).unwrap(), "new");
-    assert_eq!(io::read_to_string(reader).unwrap(), TABLE);
+    assert_eq!(io::read_to_string(reader).unwrap(), "new");
     assert_eq!(path.metadata().unwrap().mode() & 0o777, 0o600);
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn output_in_a_store_is_replaced_atomically() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("table.csv");
+    fs::write(&path, TABLE).unwrap();
+    let reader = File::open(&path).unwrap();
+
+    OutputFile::in_store(&path, KIND)
+        .unwrap()
+        .write("new")
+        .unwrap();
+    assert_eq!(fs::read_to_string(&path).unwrap(), "new");
+    assert_eq!(io::read_to_string(reader).unwrap(), TABLE);
 }
 
 #[test]
@@ -66,10 +81,44 @@ fn only_a_named_link_is_followed() {
 }
 
 #[test]
-fn comparison_is_recognized_with_further_columns() {
-    assert!(KIND.matches("node,wait,copies,mode,validity,runs,ok,warnings\n"));
+fn table_with_a_column_of_the_user_is_not_recognized() {
+    let thresholds = OutputKind::Thresholds {
+        conditions: &["topology"],
+    };
+    for (kind, header, row) in [
+        (
+            KIND,
+            "node,wait,vary:mode,mode,validity,runs,max_low,warnings",
+            "\"wait=1,mode=2\"",
+        ),
+        (
+            thresholds,
+            "strategy,parameter,falling,no-effect,topology,rumor.loss",
+            "rumor:loss=1",
+        ),
+        (
+            OutputKind::Settings,
+            "nodes,setting,enough,still-spreading",
+            "5",
+        ),
+    ] {
+        assert!(kind.matches(&format!("{header}\n{row}\n")), "{header}");
+        let titles: Vec<&str> = header.split(',').collect();
+        for position in 0..=titles.len() {
+            let mut edited = titles.clone();
+            edited.insert(position, "notes");
+            assert!(
+                !kind.matches(&format!("{}\n{row}\n", edited.join(","))),
+                "{edited:?}"
+            );
+        }
+    }
+
+    let metrics = "strategy,fanout,no-effect,metric,value,low,high,trials,cut-off";
+    assert!(OutputKind::Metrics.matches(metrics));
+    assert!(!OutputKind::Metrics.matches(&format!("{metrics},notes")));
+    assert!(!OutputKind::Metrics.matches(&format!("notes,{metrics}")));
     assert!(!KIND.matches("node,runs\nmode,validity,warnings\n"));
-    assert!(!OutputKind::Metrics.matches(TABLE));
 }
 
 #[test]

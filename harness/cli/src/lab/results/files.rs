@@ -1,9 +1,11 @@
 //! The files in the directory of an experiment, and the rules for replacing them.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::{fs, io};
 
 use anyhow::{Result, anyhow};
+use swelkie_lab::experiment::Block;
 use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_report::page::PageKind;
 use swelkie_report::summary::safe;
@@ -16,6 +18,9 @@ use crate::terminal;
 /// The name of an empty file, which marks the report and the CSV files as those of an experiment
 /// that did not finish.
 const UNFINISHED: &str = "unfinished";
+
+/// The names of the conditions, which `thresholds.csv` can have as columns.
+static CONDITIONS: LazyLock<Vec<&str>> = LazyLock::new(|| Block::keys().to_vec());
 
 /// The files that are derived from the results of an experiment.
 pub(crate) struct ResultFiles {
@@ -38,7 +43,12 @@ impl ResultFiles {
             Ok(ResultFiles {
                 directory: directory.to_owned(),
                 metrics: file("metrics.csv", OutputKind::Metrics)?,
-                thresholds: file("thresholds.csv", OutputKind::Thresholds)?,
+                thresholds: file(
+                    "thresholds.csv",
+                    OutputKind::Thresholds {
+                        conditions: &CONDITIONS,
+                    },
+                )?,
                 page,
             })
         };
