@@ -2,6 +2,15 @@
 
 use std::io::Write;
 
+/// Creates a CSV writer that also quotes a field with a semicolon. Many spreadsheets split a line at
+/// semicolons too, and would otherwise find a formula in `x;=2+2`.
+pub fn writer<W: Write>(out: W) -> csv::Writer<W> {
+    // The comment character has no other effect on a writer.
+    csv::WriterBuilder::new()
+        .comment(Some(b';'))
+        .from_writer(out)
+}
+
 /// Writes one row of a CSV file.
 ///
 /// A field that a spreadsheet would evaluate as a formula, such as the name `@SUM(A1)`, gets an
@@ -31,6 +40,13 @@ fn escape(field: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn field_with_a_semicolon_is_quoted() {
+        let mut csv = writer(Vec::new());
+        write_row(&mut csv, ["a", "x;=2+2"]).unwrap();
+        assert_eq!(csv.into_inner().unwrap(), b"a,\"x;=2+2\"\n");
+    }
 
     #[test]
     fn only_formulas_are_escaped() {

@@ -18,7 +18,7 @@ use super::steps::Step;
 use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::experiment::conclusion::{describe_conditions, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
-use crate::spreadsheet::write_row;
+use crate::spreadsheet::{self, write_row};
 use crate::threshold::FLOODING;
 
 /// The two contenders to suggest for a follow-up comparison, once a curve has been measured.
@@ -449,7 +449,7 @@ pub(super) fn format_share(share: f64) -> String {
 /// # Errors
 /// Returns an error if writing to `out` fails.
 pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
-    let mut csv = csv::Writer::from_writer(out);
+    let mut csv = spreadsheet::writer(out);
     write_row(
         &mut csv,
         [

@@ -16,7 +16,7 @@ use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::{CutOff, Metric};
 use crate::result::CellResult;
-use crate::spreadsheet::write_row;
+use crate::spreadsheet::{self, write_row};
 use crate::threshold::{Candidates, Threshold, adjective};
 
 /// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
@@ -511,7 +511,7 @@ fn ineffective_keys(ineffective: &[Ineffective]) -> String {
 /// Returns an error if writing to `out` fails.
 pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
     let names = label_names(results.iter().map(|result| &result.conditions));
-    let mut csv = csv::Writer::from_writer(out);
+    let mut csv = spreadsheet::writer(out);
     let headers = owned([
         "no-effect",
         "metric",
@@ -563,7 +563,7 @@ pub(crate) fn format_optional(value: Option<impl ToString>) -> String {
 /// # Errors
 /// Returns an error if writing to `out` fails.
 pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<()> {
-    let mut csv = csv::Writer::from_writer(out);
+    let mut csv = spreadsheet::writer(out);
     let mut conditions = label_names(thresholds.iter().map(|threshold| &threshold.labels));
     conditions.retain(|name| name != "strategy");
     let headers = owned([

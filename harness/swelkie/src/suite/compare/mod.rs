@@ -21,7 +21,7 @@ use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
-use swelkie_lab::spreadsheet::write_row;
+use swelkie_lab::spreadsheet::{self, write_row};
 use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::ExitStatus;
 
@@ -261,7 +261,7 @@ impl<'a> Ranking<'a> {
     /// # Errors
     /// Returns an error if writing to `out` fails.
     pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
-        let mut csv = csv::Writer::from_writer(out);
+        let mut csv = spreadsheet::writer(out);
         let settings = self.results.suite.iter().flat_map(|test| &test.settings);
         let parameters: Vec<&String> = settings.map(|each| &each.parameter).unique().collect();
         for (index, node) in self.contenders.iter().enumerate() {
