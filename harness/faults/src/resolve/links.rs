@@ -13,6 +13,10 @@ use crate::format::{NameList, Selection, SendersByReceiver, Sides, Spanned};
 use crate::keyword::{Keyword, choose, choose_side, majorities_ring};
 use crate::kinds::FaultKind;
 
+/// The maximum number of parts of a selector: the sides of `sides`, the recipients of a grudge, or the
+/// nodes of a ring. Each part relates to all others, so the cost grows with the square of that number.
+pub(super) const MAX_PARTS: usize = 1000;
+
 impl Resolver<'_> {
     /// Resolves `selection` for a fault of the given kind, or for `[[network.link]]` if `None`.
     pub(super) fn resolve_links(
@@ -133,6 +137,9 @@ impl Resolver<'_> {
         rng: &mut Rng,
     ) -> Result<Links, Diagnostic> {
         if let Some(keyword) = self.keyword(names, |keyword| kind.accepts_keyword(keyword))? {
+            if keyword == Keyword::MajoritiesRing {
+                check_parts(self.cluster.nodes.len(), "nodes in a ring", names.span())?;
+            }
             return Ok(self.random_partition(keyword, rng));
         }
         let targets = self.resolve_list(&names.to_list())?;
@@ -161,6 +168,7 @@ impl Resolver<'_> {
         &mut self,
         sides: &Spanned<Sides>,
     ) -> Result<Vec<EndpointSet>, Diagnostic> {
+        check_parts(sides.get_ref().len(), "sides", sides.span())?;
         let mut sets = Vec::new();
         let mut on_earlier_sides = self.cluster.empty_set();
         for names in sides.get_ref() {
@@ -191,6 +199,9 @@ impl Resolver<'_> {
         grudge: &SendersByReceiver,
         rng: &mut Rng,
     ) -> Result<Links, Diagnostic> {
+        if let Some(first) = grudge.keys().next() {
+            check_parts(grudge.len(), "recipients", first.span())?;
+        }
         let mut senders = vec![self.cluster.empty_set(); self.cluster.named_count()];
         for (receiver, names) in grudge {
             let Some(index) = self.cluster.index_of(receiver.get_ref()) else {
@@ -202,4 +213,13 @@ impl Resolver<'_> {
         }
         Ok(Links::Grudge(senders))
     }
+}
+
+/// Rejects a selector with more than [`MAX_PARTS`] parts. `noun` names those parts.
+fn check_parts(count: usize, noun: &str, span: Span) -> Result<(), Diagnostic> {
+    if count > MAX_PARTS {
+        let message = format!("{count} {noun} are too many; the limit is {MAX_PARTS}");
+        return Err(error_at(span, message));
+    }
+    Ok(())
 }

@@ -31,6 +31,7 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{CallPhase, CrashPoint, Rng, Seed};
 
 use super::Resolver;
+use super::links::MAX_PARTS;
 use crate::action::Action;
 use crate::cluster::Participants;
 use crate::dynamic::{DynamicTargets, Members, Reference};
@@ -40,6 +41,10 @@ use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
 use crate::nemesis::RandomOptions;
 use crate::plan::{Fault, MAX_FAULTS, Origin};
 use crate::reactive::{Reactive, Trigger, TriggerEvent};
+
+/// The largest cluster in which a random partition can be a ring, unless the user has asked for one.
+/// The cost of all other partitions is linear in the number of nodes.
+const MAX_DEFAULT_RING_NODES: usize = 100;
 
 /// The longest time that a crash waits for a crash point.
 const MAX_CRASH_POINT_WAIT: Duration = Duration::from_secs(1);
@@ -227,11 +232,15 @@ fn too_little_time(section: &RandomFaults, kind: FaultKind, end: Duration) -> Di
 
 /// Returns the target keywords that select something in a cluster of `node_count` nodes.
 fn usable_keywords(section: &RandomFaults, kind: FaultKind, node_count: usize) -> Vec<Keyword> {
-    let keywords = section.targets.as_deref().unwrap_or(kind.default_targets());
+    let (keywords, max_ring_nodes) = match &section.targets {
+        Some(targets) => (targets.as_slice(), MAX_PARTS),
+        None => (kind.default_targets(), MAX_DEFAULT_RING_NODES),
+    };
     keywords
         .iter()
         .copied()
         .filter(|&keyword| kind.accepts_keyword(keyword) && node_count >= min_nodes(keyword, kind))
+        .filter(|&keyword| keyword != Keyword::MajoritiesRing || node_count <= max_ring_nodes)
         .collect()
 }
 

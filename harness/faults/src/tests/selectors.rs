@@ -318,3 +318,36 @@ fn next_takes_the_nodes_in_turn_unless_it_is_a_name() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn partitions_with_a_quadratic_cost_are_limited() {
+    let has_ring = |text: &str, nodes: usize| {
+        let faults = plan_with(text, &cluster(nodes), 7).schedule.faults;
+        assert!(faults.len() > 10);
+        faults.iter().any(|fault| !fault.scope.links.is_empty())
+    };
+    let random = "[random]\nkinds = ['partition']\ninterval = '1s'";
+    assert!(has_ring(random, 100));
+    assert!(!has_ring(random, 101));
+    assert!(has_ring(
+        &format!("{random}\ntargets = ['majorities-ring']"),
+        101
+    ));
+
+    let each_node = |part: fn(usize) -> String| (0..1001).map(part).collect::<Vec<_>>().join(",");
+    for selector in [
+        "targets = 'majorities-ring'".to_owned(),
+        format!("sides = [{}]", each_node(|node| format!("['n{node}']"))),
+        format!(
+            "grudge = {{ {} }}",
+            each_node(|node| format!("n{node} = 'nodes'"))
+        ),
+    ] {
+        let file = parse(
+            "faults.toml",
+            &format!("[[fault]]\nkind = 'partition'\n{selector}"),
+        );
+        let error = resolve(&file.unwrap(), &cluster(1001), Seed(7)).unwrap_err();
+        assert!(error.message().contains("the limit is 1000"), "{error}");
+    }
+}
