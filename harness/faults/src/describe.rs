@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use swelkie_network::{EndpointSet, LinkFault, Links};
+use swelkie_protocol::text::counted;
 use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
 
 use crate::action::Action;
@@ -25,11 +26,11 @@ const ABBREVIATED_LENGTH: usize = 3;
 
 /// Describes a fault as it is planned, such as `kill sender on sent { type = "add_ok" }`.
 pub(crate) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants) -> String {
-    let mut text = match &reactive.targets {
-        None => static_action(action, cluster),
-        Some(targets) => dynamic_action(action, targets, cluster),
+    let targets = match &reactive.targets {
+        None => static_targets(action, cluster),
+        Some(targets) => Some(dynamic_targets(action.kind(), targets, cluster)),
     };
-    text += &filter(reactive);
+    let mut text = describe(action, targets, reactive);
 
     if let Some(after) = &reactive.after {
         text += &format!(" after {after}");
@@ -48,17 +49,30 @@ pub(crate) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants
 
 /// Describes one activation of a fault, whose `action` has concrete targets.
 pub(crate) fn activation(action: &Action, reactive: &Reactive, cluster: &Participants) -> String {
-    static_action(action, cluster) + &filter(reactive)
+    describe(action, static_targets(action, cluster), reactive)
 }
 
-/// Describes the `match` of a fault with a leading space, or returns an empty string.
-fn filter(reactive: &Reactive) -> String {
-    match &reactive.filter {
-        Some(filter) if !filter.pattern.fields().is_empty() => {
-            format!(" matching {}", filter.pattern)
-        }
-        _ => String::new(),
+/// Describes the effect of `action`, its `targets`, and the messages that it applies to.
+fn describe(action: &Action, targets: Option<String>, reactive: &Reactive) -> String {
+    let filter = reactive.filter.as_ref();
+    let count = filter.and_then(|filter| filter.count);
+    let messages = count.map(|count| counted(count, "message", "messages"));
+
+    // Put the count next to the effect, because `loss 100%` would suggest that all messages are lost.
+    let mut text = match (action.effect(), messages) {
+        (FaultEffect::Link(LinkFault::Loss(1.0)), Some(messages)) => format!("loss of {messages}"),
+        (_, Some(messages)) => format!("{} for {messages}", action_without_targets(action)),
+        (_, None) => action_without_targets(action),
+    };
+    if let Some(targets) = targets {
+        text += &format!(" {targets}");
     }
+    if let Some(filter) = filter
+        && !filter.pattern.fields().is_empty()
+    {
+        text += &format!(" matching {}", filter.pattern);
+    }
+    text
 }
 
 impl Trigger {
@@ -137,10 +151,9 @@ fn action_without_targets(action: &Action) -> String {
     text
 }
 
-/// Describes an action whose targets are resolved when the fault starts.
-fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participants) -> String {
-    let kind = action.kind();
-    let targets = match targets {
+/// Describes targets that are resolved when the fault starts.
+fn dynamic_targets(kind: FaultKind, targets: &DynamicTargets, cluster: &Participants) -> String {
+    match targets {
         DynamicTargets::Targets(targets) if kind == FaultKind::Operator => {
             format!("via {}", dynamic_set(targets, cluster))
         }
@@ -165,8 +178,7 @@ fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participa
                 .collect();
             sides.join(" | ")
         }
-    };
-    format!("{} {targets}", action_without_targets(action))
+    }
 }
 
 /// Describes the value of `from` or `to`, which may be missing.
@@ -187,32 +199,32 @@ fn dynamic_set(members: &Members, cluster: &Participants) -> String {
     name_list(&names)
 }
 
-/// Describes the effect and the targets of an action.
-fn static_action(action: &Action, cluster: &Participants) -> String {
-    match action {
-        Action::Link { links, fault } => link_fault(fault, links, cluster),
-        Action::Operator { nodes, .. } if nodes.is_empty() => action_without_targets(action),
-        Action::Operator { nodes, .. } => {
-            let nodes = name_list(&cluster.names_of(nodes));
-            format!("{} via {nodes}", action_without_targets(action))
-        }
+/// Describes the targets of an action. Returns `None` for an operator's request to any member.
+fn static_targets(action: &Action, cluster: &Participants) -> Option<String> {
+    Some(match action {
+        Action::Link { links, .. } => selected_links(action.kind(), links, cluster),
+        Action::Operator { nodes, .. } if nodes.is_empty() => return None,
+        Action::Operator { nodes, .. } => format!("via {}", name_list(&cluster.names_of(nodes))),
         Action::Process { nodes, forever, .. } => {
-            let nodes = name_list(&cluster.names_of(nodes));
             let forever = if *forever { " forever" } else { "" };
-            format!("{} {nodes}{forever}", action_without_targets(action))
+            name_list(&cluster.names_of(nodes)) + forever
         }
-    }
+    })
 }
 
 /// Describes a link fault and the links that it covers.
 pub(crate) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Participants) -> String {
     let fault = FaultEffect::Link(fault.clone());
-    let links = if fault.kind().blocks_messages() {
+    let links = selected_links(fault.kind(), links, cluster);
+    format!("{} {links}", effect(&fault))
+}
+
+fn selected_links(kind: FaultKind, links: &Links, cluster: &Participants) -> String {
+    if kind.blocks_messages() {
         blocked_links(links, cluster)
     } else {
         affected_links(links, cluster)
-    };
-    format!("{} {links}", effect(&fault))
+    }
 }
 
 /// Describes the links of a partition or a hold.

@@ -22,7 +22,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{stdout}");
     assert!(stdout.contains("\nlost/not-retried: "), "{stdout}");
-    let (_, minimized) = stdout.split_once(" → loss 100% n").expect(&stdout);
+    let (_, minimized) = stdout.split_once(" → loss of 1 message n").expect(&stdout);
     assert!(!stdout.contains("may pass by chance"), "{stdout}");
 
     // The printed command reproduces the minimized run without further arguments.
@@ -38,7 +38,10 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let [fault] = &report.faults[..] else {
         panic!("expected one fault: {:?}", report.faults);
     };
-    assert!(fault.summary.starts_with("loss 100% n"), "{fault:?}");
+    assert!(
+        fault.summary.starts_with("loss of 1 message n"),
+        "{fault:?}"
+    );
 }
 
 #[test]

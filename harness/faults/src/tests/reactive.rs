@@ -124,7 +124,7 @@ fn dynamic_names_work_in_every_selector() {
         (
             "loss",
             "targets = 'sender'\ncount = 1",
-            "loss 100% around n1",
+            "loss of 1 message around n1",
         ),
     ] {
         let keys = format!("kind = '{kind}'\n{selector}");

@@ -309,14 +309,6 @@ impl fmt::Display for FailingRun {
                 {
                     write!(f, " for {}", exact_duration(duration))?;
                 }
-                if let Some(count) = fault
-                    .reactive
-                    .filter
-                    .as_ref()
-                    .and_then(|filter| filter.count)
-                {
-                    write!(f, " for {}", counted(count, "message", "messages"))?;
-                }
             }
             faults => write!(f, "{} faults", faults.len())?,
         }
