@@ -229,14 +229,18 @@ fn check_workload(
         .map_err(usage_error)
 }
 
-/// Returns the workload that a user means by `--model name`. elle-cli selects its checkers that way.
+/// Returns the workload that a user means by `--model name`, with the options that make its check as
+/// strict as the original. elle-cli selects its checkers that way.
 fn workload_for_model(name: &str) -> Option<&'static str> {
     match name {
         "list-append" | "elle-list-append" => Some("txn-list-append"),
         "rw-register" | "elle-rw-register" => Some("txn-rw-register"),
         "cas-register" | "knossos-cas-register" => Some("lin-kv"),
-        "counter" | "jepsen-counter" => Some("g-counter"),
-        "set" | "set-full" | "jepsen-set" | "jepsen-set-full" => Some("g-set"),
+        // Jepsen's counter must not return a stale sum.
+        "counter" | "jepsen-counter" => Some("g-counter --consistency-models linearizable"),
+        // Jepsen's `set` expects only final reads, and judges whichever of them ends last.
+        "set" | "jepsen-set" => Some("g-set --consistency-models linearizable"),
+        "set-full" | "jepsen-set-full" => Some("g-set"),
         "jepsen-bank" => Some("bank"),
         _ => registry::checked_names().find(|&workload| workload == name),
     }

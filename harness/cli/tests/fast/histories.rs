@@ -168,6 +168,33 @@ fn name_of_a_model_points_to_its_workload() {
 }
 
 #[test]
+fn hint_for_a_model_of_elle_cli_rejects_what_that_model_rejects() {
+    let project = Project::new();
+    for (model, function, stale) in [
+        ("counter", "add", "0"),
+        ("set", "add", "[]"),
+        ("cas-register", "write", "nil"),
+    ] {
+        let fresh = if model == "set" { "[1]" } else { "1" };
+        // The stale read begins first, and ends last.
+        let history = format!(
+            "{{:process 0 :type :invoke :f :{function} :value 1}}
+             {{:process 0 :type :ok :f :{function} :value 1}}
+             {{:process 1 :type :invoke :f :read :value nil}}
+             {{:process 2 :type :invoke :f :read :value nil}}
+             {{:process 2 :type :ok :f :read :value {fresh}}}
+             {{:process 1 :type :ok :f :read :value {stale}}}"
+        );
+        project.write("h.edn", &history);
+
+        let help = project.run(&format!("check h.edn --model {model}")).stderr;
+        let options = help.split('`').nth(1).unwrap();
+        let output = project.run(&format!("check h.edn {options}"));
+        assert_eq!(output.status, 1, "{model}: {output}");
+    }
+}
+
+#[test]
 fn joined_logs_on_stdin_are_ambiguous() {
     let history = r#"{"process": 1, "type": "invoke", "f": "read", "value": null, "time": 1700000003.25}
 {"process": 1, "type": "ok", "f": "read", "value": null, "time": 1700000003.5}
