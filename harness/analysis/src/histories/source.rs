@@ -14,8 +14,10 @@ const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"read","value":null}"#
 pub(super) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
     encoding::decode(bytes).map_err(|error| Error::Malformed {
         line: error.line,
-        message: "invalid UTF-8; expected uncompressed JSON or EDN that is saved as UTF-8"
-            .to_owned(),
+        message: format!(
+            "invalid {}; expected uncompressed JSON or EDN that is saved as UTF-8",
+            error.encoding
+        ),
     })
 }
 

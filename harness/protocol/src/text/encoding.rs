@@ -6,12 +6,17 @@ use std::{fs, io};
 
 use encoding_rs::{Encoding, UTF_8};
 
+/// The room that a decoder needs for one more character.
+const MAX_CHAR_BYTES: usize = 4;
+
 /// A file that is not text in a supported encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is not valid UTF-8; expected a text file that is saved as UTF-8")]
+#[error("line {line} is not valid {encoding}; expected a text file that is saved as UTF-8")]
 pub struct EncodingError {
     /// The first line that cannot be decoded, counting from 1.
     pub line: usize,
+    /// The name of the encoding that was tried, such as `UTF-8`.
+    pub encoding: &'static str,
 }
 
 impl From<EncodingError> for io::Error {
@@ -26,14 +31,19 @@ impl From<EncodingError> for io::Error {
 /// # Errors
 /// Returns an error if the bytes are not valid in that encoding.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, EncodingError> {
-    let (text, _encoding, has_errors) = UTF_8.decode(bytes);
+    let (text, encoding, has_errors) = UTF_8.decode(bytes);
     if !has_errors {
         return Ok(text);
     }
 
-    let error_offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
-    let line = text[..error_offset].matches('\n').count() + 1;
-    Err(EncodingError { line })
+    // Decode again, and stop at the error. The text can have replacement characters of its own.
+    let mut valid = String::with_capacity(text.len() + MAX_CHAR_BYTES);
+    let mut decoder = UTF_8.new_decoder();
+    _ = decoder.decode_to_string_without_replacement(bytes, &mut valid, true);
+    Err(EncodingError {
+        line: valid.matches('\n').count() + 1,
+        encoding: encoding.name(),
+    })
 }
 
 /// Reads and [decodes](decode) a file that the user has written.
@@ -69,6 +79,12 @@ mod tests {
 
     #[test]
     fn other_encodings_are_rejected_with_the_line() {
-        assert_eq!(decode(b"a\n\xb5s\n"), Err(EncodingError { line: 2 }));
+        for (bytes, line, encoding) in [
+            (&b"a\n\xb5s\n"[..], 2, "UTF-8"),
+            (b"\xef\xbf\xbd\n\n\xb5", 3, "UTF-8"),
+            (b"\xff\xfea\0\n\0b", 2, "UTF-16LE"),
+        ] {
+            assert_eq!(decode(bytes), Err(EncodingError { line, encoding }));
+        }
     }
 }
