@@ -1,7 +1,7 @@
 # Publishes binaries and wheels for Linux and macOS, and a container image, when a version tag is
 # pushed. Started by hand, it is a rehearsal that builds and tests everything, and publishes nothing.
 #
-# "Releasing" in harness/guide/contributing.md has all steps of a release.
+# "Releasing" in .github/CONTRIBUTING.md has all steps of a release.
 name: Release
 
 on:

@@ -65,14 +65,18 @@ const RUST_TUTORIAL: &str = "gossip-in-rust.md";
 /// Separator between the outputs of consecutive commands.
 const SEPARATOR: &str = "\u{1}";
 
-/// Returns the README, the map of the code and the guide's pages, by path.
+/// Returns the README, the map of the code, the recipes for contributors and the guide's pages, by path.
 fn pages() -> BTreeMap<PathBuf, String> {
     let harness = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let guide = fs::read_dir(harness.join("guide")).unwrap();
     let files = guide.map(|file| file.unwrap().path());
     let pages = files.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages
-        .chain([harness.join("../README.md"), harness.join("README.md")])
+        .chain([
+            harness.join("../README.md"),
+            harness.join("README.md"),
+            harness.join("../.github/CONTRIBUTING.md"),
+        ])
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
         .collect()
 }
@@ -507,7 +511,7 @@ fn summary_lists_every_page() {
     {
         let listed = summary.contains(&format!("({name})"));
         assert!(
-            listed || ["README.md", "SUMMARY.md"].contains(&name),
+            listed || ["README.md", "SUMMARY.md", "CONTRIBUTING.md"].contains(&name),
             "{name}"
         );
     }
