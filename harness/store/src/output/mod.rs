@@ -173,7 +173,8 @@ fn ensure_replaceable(path: &Path, kind: OutputKind) -> io::Result<()> {
     let file = regular_file::open(path)?;
     file.take(EXAMINED_BYTES).read_to_end(&mut start)?;
     if !start.is_empty() && !kind.matches(&String::from_utf8_lossy(&start)) {
-        let reason = format!("the file exists, and is not {kind} that Swelkie wrote");
+        let reason =
+            format!("the file exists, and is not {kind} that Swelkie wrote, or has been edited");
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, reason));
     }
 

@@ -28,9 +28,13 @@ pub(super) fn is_comparison(csv: &str) -> bool {
 
 /// Returns `true` if `csv` is the start of the lab's `metrics.csv`.
 pub(super) fn is_metrics(csv: &str) -> bool {
-    // The columns in between are conditions and parameters, which depend on the experiment.
+    const CONDITIONS: &str = "strategy,nodes,topology,latency-ms,latency-shape,clocks,loss,immune,\
+        immune-hubs,uplink,payload,faults,origin,broadcasts,every-ms,start-ms,until,idle-ms,\
+        horizon-ms,round-ms,";
+
+    // The columns in between are the parameters of the strategies, which can have any name.
     let header = header(csv);
-    header.starts_with("strategy,")
+    header.starts_with(CONDITIONS)
         && header.ends_with(",no-effect,metric,value,low,high,trials,cut-off")
 }
 
@@ -84,9 +88,28 @@ fn header(csv: &str) -> &str {
     csv.lines().next().unwrap_or_default()
 }
 
-/// Returns `true` if a row of `csv` sets the parameter with this `title`, as `hub:down=50ms` does for
-/// `down`. A title can have a prefix, as in `vary:mode` or `rumor.loss`.
+/// Returns `true` if the column with this `title` holds a parameter. The first cell of a row then
+/// mentions the parameter's name or its value, as in `hub:down=50ms` or `./node 50`.
 fn is_parameter(title: &str, csv: &str) -> bool {
+    // A title can have a prefix, as in `vary:mode` or `rumor.loss`.
     let name = title.rsplit([':', '.']).next().unwrap_or(title);
-    !name.is_empty() && csv.contains(&format!("{name}="))
+    let Some(column @ 1..) = header(csv).split(',').position(|other| other == title) else {
+        return false;
+    };
+
+    // The last row may be cut off, because `csv` is only the start of the file.
+    let mut reader = csv::ReaderBuilder::new()
+        .flexible(true)
+        .from_reader(csv.as_bytes());
+    let mut has_values = false;
+    for row in reader.records().flatten() {
+        // An apostrophe protects a value that looks like a formula.
+        let value = row.get(column).unwrap_or_default().trim_start_matches('\'');
+        let is_named = !name.is_empty() && row[0].contains(&format!("{name}="));
+        if !is_named && !row[0].contains(value) {
+            return false;
+        }
+        has_values |= is_named || !value.is_empty();
+    }
+    has_values
 }

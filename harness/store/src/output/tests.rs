@@ -114,10 +114,17 @@ fn table_with_a_column_of_the_user_is_not_recognized() {
         }
     }
 
-    let metrics = "strategy,fanout,no-effect,metric,value,low,high,trials,cut-off";
+    let unnamed =
+        "node,k,mode,validity,runs,warnings\nhub,,sim,valid,1,\n./node 7,7,sim,valid,1,\n";
+    assert!(KIND.matches(unnamed));
+    assert!(!KIND.matches(&unnamed.replace(",7,", ",slow,")));
+
+    let metrics = include_str!("../../../cli/tests/releases/f6fda183/store/lab/cells/metrics.csv");
     assert!(OutputKind::Metrics.matches(metrics));
-    assert!(!OutputKind::Metrics.matches(&format!("{metrics},notes")));
-    assert!(!OutputKind::Metrics.matches(&format!("notes,{metrics}")));
+    for title in ["strategy", "nodes", "cut-off"] {
+        let edited = metrics.replacen(title, &format!("{title},notes"), 1);
+        assert!(!OutputKind::Metrics.matches(&edited), "{title}");
+    }
     assert!(!KIND.matches("node,runs\nmode,validity,warnings\n"));
 }
 
