@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use swelkie_network::{EndpointSet, LinkFault, Links};
-use swelkie_protocol::text::counted;
+use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::{exact_duration, exact_fraction, exact_rate};
 
 use crate::action::Action;
@@ -56,16 +56,23 @@ pub(crate) fn activation(action: &Action, reactive: &Reactive, cluster: &Partici
 fn describe(action: &Action, targets: Option<String>, reactive: &Reactive) -> String {
     let filter = reactive.filter.as_ref();
     let count = filter.and_then(|filter| filter.count);
-    let messages = count.map(|count| counted(count, "message", "messages"));
+    let messages = count.map(|count| match count {
+        1 => "1 message".to_owned(),
+        _ => format!("up to {} messages", grouped(count)),
+    });
 
-    // Put the count next to the effect, because `loss 100%` would suggest that all messages are lost.
-    let mut text = match (action.effect(), messages) {
-        (FaultEffect::Link(LinkFault::Loss(1.0)), Some(messages)) => format!("loss of {messages}"),
-        (_, Some(messages)) => format!("{} for {messages}", action_without_targets(action)),
-        (_, None) => action_without_targets(action),
+    // Put the count of a loss first, because `loss 100%` would suggest that all messages are lost.
+    let (mut text, limit) = match (action.effect(), messages) {
+        (FaultEffect::Link(LinkFault::Loss(1.0)), Some(messages)) => {
+            (format!("loss of {messages}"), None)
+        }
+        (_, messages) => (action_without_targets(action), messages),
     };
     if let Some(targets) = targets {
         text += &format!(" {targets}");
+    }
+    if let Some(messages) = limit {
+        text += &format!(" for {messages}");
     }
     if let Some(filter) = filter
         && !filter.pattern.fields().is_empty()
