@@ -220,3 +220,17 @@ test("report with 100,000 messages stays responsive", async (context) => {
     assert.ok(opened < 20000 && median < 500, `${opened} and ${median} ms`);
   });
 });
+
+test("warning shows a quoted message as code, with its text unescaped", async () => {
+  const directory = scratch();
+  cpSync(runDirectory("lost"), directory, { recursive: true });
+  const report = JSON.parse(readFileSync(join(directory, "results.json"), "utf8"));
+  report.warnings = [{ kind: "storage", text: 'n0 sent `{"note":"\\u0441"}`' }];
+  writeFileSync(join(directory, "results.json"), JSON.stringify(report));
+  runSwelkie(["report", directory], 0);
+
+  await withPage(reportPath(directory), {}, async (page) => {
+    await ready(page);
+    assert.equal(await textOf(page, "#warnings li"), 'n0 sent {"note":"с"}');
+  });
+});

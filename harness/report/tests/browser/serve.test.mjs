@@ -47,8 +47,11 @@ test("server lists a live run and links its report", SLOW, async (context) => {
   const before = await live.innerText();
   assert.match(before, /^Running: /);
   assert.match(await page.locator("h1 .verdict").innerText(), /Running/);
+  await page.setViewportSize({ width: 1280, height: 300 });
+  await page.evaluate(() => scrollTo(0, 200));
   await page.waitForFunction((text) => document.getElementById("live").innerText !== text, before);
   await page.locator("h1 .verdict.good").waitFor();
+  assert.equal(await page.evaluate(() => scrollY), 0, "a reader who has scrolled sees the verdict");
   await page.getByRole("link", { name: "Report", exact: true }).click();
   await ready(page);
   assert.deepEqual(errors, []);
