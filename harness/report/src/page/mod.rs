@@ -324,7 +324,7 @@ pub fn warnings(warnings: &[impl ToString]) -> Markup {
     let list = html! {
         ul {
             @for text in warnings.iter().map(ToString::to_string) {
-                li { (with_code(&first_line(&text))) (further_lines(&text)) }
+                li { @for line in text.lines() { p { (with_code(&safe_line(line))) } } }
             }
         }
     };

@@ -225,12 +225,13 @@ test("warning shows a quoted message as code, with its text unescaped", async ()
   const directory = scratch();
   cpSync(runDirectory("lost"), directory, { recursive: true });
   const report = JSON.parse(readFileSync(join(directory, "results.json"), "utf8"));
-  report.warnings = [{ kind: "storage", text: 'n0 sent `{"note":"\\u0441"}`' }];
+  report.warnings = [{ kind: "storage", text: 'n0 sent `{"note":"\\u0441"}`\nand then `"\\u0434"`' }];
   writeFileSync(join(directory, "results.json"), JSON.stringify(report));
   runSwelkie(["report", directory], 0);
 
   await withPage(reportPath(directory), {}, async (page) => {
     await ready(page);
-    assert.equal(await textOf(page, "#warnings li"), 'n0 sent {"note":"с"}');
+    assert.equal(await textOf(page, "#warnings p"), 'n0 sent {"note":"с"}');
+    assert.equal(await textOf(page, "#warnings p + p"), 'and then "д"');
   });
 });

@@ -65,7 +65,7 @@ export function mountFindings(run) {
     });
   }
   // Show the text in a quoted message as the timeline does.
-  for (const quote of document.querySelectorAll(":is(.violation, .cause, .anomaly) p > code, #warnings :is(code, .quoted p)")) {
+  for (const quote of document.querySelectorAll(":is(.violation, .cause, .anomaly, #warnings) p > code")) {
     quote.textContent = escapeText(unescapeJson(quote.textContent), Infinity);
   }
   // A figure already shows the operations of its anomaly.
