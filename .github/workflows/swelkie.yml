@@ -97,8 +97,8 @@ jobs:
       - name: Build Swelkie
         if: steps.cache.outputs.cache-hit != 'true'
         run: |
-          rustup toolchain install 1.95.0 --profile minimal --no-self-update
-          cargo +1.95.0 install --locked --path harness/cli --root "$HOME/.swelkie"
+          rustup toolchain install 1.100.1 --profile minimal --no-self-update
+          cargo +1.100.1 install --locked --path harness/cli --root "$HOME/.swelkie"
 
       - name: Pass the binary to the other jobs
         uses: actions/upload-artifact@v6

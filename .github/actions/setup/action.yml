@@ -1,10 +1,10 @@
 name: Set up
-description: Installs Rust and Python, and prepares the runner for Swelkie's tests
+description: Installs Rust, Python and Node.js, and prepares the runner for Swelkie's tests
 
 inputs:
   rust:
     description: The toolchain. It is pinned because warnings are denied, and each version adds some.
-    default: "1.95.0"
+    default: "1.100.1"
   cache-key:
     description: A name that gives this job its own cache, if the jobs of a matrix build different things.
     default: ""
@@ -27,6 +27,9 @@ runs:
     - uses: actions/setup-python@v6
       with:
         python-version: "3.11"
+    - uses: actions/setup-node@v6
+      with:
+        node-version: "26"
     # Simulation isolates nodes in user namespaces, which Ubuntu restricts by default.
     - if: runner.os == 'Linux' && inputs.allow-namespaces == 'true'
       shell: bash
