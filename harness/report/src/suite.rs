@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_protocol::text::{grouped, list};
 use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
@@ -109,7 +109,7 @@ pub struct ComparisonParts<'a> {
     /// The verdict, if something went wrong.
     pub badge: Option<Badge>,
     /// The charts, each of which is a `<figure>`.
-    pub charts: Vec<Markup>,
+    pub charts: Vec<Html>,
     /// The contenders whose runs are invalid only because they lost values or missed a limit.
     pub lossy: Vec<FailedTest<'a>>,
 }
@@ -158,7 +158,7 @@ impl SuiteSummary<'_> {
         }
     }
 
-    fn passed_section(&self, store: &Path) -> Markup {
+    fn passed_section(&self, store: &Path) -> Html {
         if self.passed.is_empty() {
             return html! {};
         }
@@ -177,7 +177,7 @@ impl SuiteSummary<'_> {
         page::section("passed", "Passed runs", content)
     }
 
-    fn frame(&self, kind: PageKind, body: Markup) -> Page {
+    fn frame(&self, kind: PageKind, body: Html) -> Page {
         Page {
             kind,
             badge: Some(Badge::for_exit_status(self.exit_status)),
@@ -207,7 +207,7 @@ impl SuiteSummary<'_> {
         list(&Vec::from_iter(values), MAX_NAMES)
     }
 
-    fn table(&self) -> Markup {
+    fn table(&self) -> Html {
         let Some((titles, rows)) = self.rows.split_first() else {
             return html! {};
         };
@@ -241,14 +241,14 @@ impl SuiteSummary<'_> {
 
 impl FailedTest<'_> {
     /// Renders the name of the test as a link to its first failed run, and the failures.
-    fn line(&self, store: &Path) -> Markup {
+    fn line(&self, store: &Path) -> Html {
         let report = self.runs.first().and_then(|run| run.report);
         let url = report.and_then(|report| page::run_url(store, report));
         html! { a href=[url] { (safe_line(self.name)) } ": " (safe_line(&self.description)) }
     }
 
     /// Renders the section of the failed test with this `number`, which starts at 1.
-    fn section(&self, number: usize, store: &Path) -> Markup {
+    fn section(&self, number: usize, store: &Path) -> Html {
         let unlisted = self.run_count - self.runs.len() as u64;
         let added = self.added.unwrap_or_default();
         let content = html! {
@@ -275,7 +275,7 @@ impl FailedTest<'_> {
 
 impl PassedTest<'_> {
     /// Renders the name of the test and its runs. Several runs are collapsed.
-    fn list(&self, store: &Path) -> Markup {
+    fn list(&self, store: &Path) -> Html {
         let name = safe_line(self.name);
         if let [run] = &self.runs[..] {
             return html! { p { strong { (name) } ", " (run.link(store)) } };
@@ -294,7 +294,7 @@ impl PassedTest<'_> {
 
 impl ListedRun<'_> {
     /// Renders the name of the run as a link to its report, if it has one, followed by its outcome.
-    fn link(&self, store: &Path) -> Markup {
+    fn link(&self, store: &Path) -> Html {
         html! { a href=[self.report_url(store)] { (self.name) } ": " (safe_line(self.description)) }
     }
 
@@ -305,7 +305,7 @@ impl ListedRun<'_> {
 
 impl FailedRun<'_> {
     /// Renders what `swelkie test` prints for the run.
-    fn evidence(&self) -> Markup {
+    fn evidence(&self) -> Html {
         let Some(report) = self.report else {
             return page::facts(&[Fact::command("reproduce", self.command)]);
         };
@@ -314,7 +314,7 @@ impl FailedRun<'_> {
 }
 
 /// Renders the table of the `changes` since a baseline, or nothing if no figure was compared.
-pub(crate) fn baseline_section(changes: Option<&Changes>) -> Markup {
+pub(crate) fn baseline_section(changes: Option<&Changes>) -> Html {
     let Some(changes) = changes else {
         return html! {};
     };
@@ -344,7 +344,7 @@ pub(crate) fn baseline_section(changes: Option<&Changes>) -> Markup {
 }
 
 /// Renders a section with a list of `lines`, or nothing if there are none.
-fn list_section(id: &str, title: &str, lines: &[String]) -> Markup {
+fn list_section(id: &str, title: &str, lines: &[String]) -> Html {
     if lines.is_empty() {
         return html! {};
     }

@@ -145,9 +145,13 @@ pub fn exact_rate(rate: f64) -> String {
 /// Returns an error if the text is malformed, the unit is unknown, or the size is less than one byte.
 pub fn parse_size(text: &str) -> Result<u64, UnitError> {
     let text = text.trim();
-    match text.parse() {
+    // Refuse `1.5`, whose unit was probably forgotten. `ByteSize` would read it as one byte.
+    let lacks_unit = text.contains('.') && !text.ends_with(char::is_alphabetic);
+
+    // A pasted size may have a no-break space before its unit.
+    match text.replace(char::is_whitespace, " ").parse() {
         // `ByteSize` saturates on overflow.
-        Ok(ByteSize(bytes)) if bytes > 0 && bytes < u64::MAX => Ok(bytes),
+        Ok(ByteSize(bytes)) if !lacks_unit && bytes > 0 && bytes < u64::MAX => Ok(bytes),
         _ => Err(UnitError::new(invalid_quantity("size", text), SIZE, None)),
     }
 }

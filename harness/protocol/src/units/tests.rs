@@ -225,6 +225,7 @@ fn parses_sizes() {
         ("5000", 5000),
         ("1.5MB", 1_500_000),
         ("1M", 1_000_000),
+        ("1\u{a0}MB", 1_000_000),
         ("64MiB", 64 << 20),
     ] {
         assert_eq!(parse_size(text), Ok(bytes));

@@ -4,7 +4,7 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::Outcome;
 use swelkie_checkers::counterexample::{Action, Origin, Reason, Register, RegisterOperation};
 use swelkie_engine::FaultRecord;
@@ -211,7 +211,7 @@ fn count_nodes(side: &[String], cluster: Cluster) -> usize {
 }
 
 /// Explains why `offender` cannot be linearized.
-pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> Markup {
+pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> Html {
     let key = match &register.key {
         Some(key) => format!("key {}", name(key)),
         None => "the register".to_owned(),
@@ -254,7 +254,7 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
 }
 
 /// Explains that the user's model allows no order of `offender` and the operations before it.
-fn explain_refusal(register: &Register, offender: &RegisterOperation) -> Markup {
+fn explain_refusal(register: &Register, offender: &RegisterOperation) -> Html {
     let last = register.order.last();
     let state = match last.and_then(|&index| find(register, index)) {
         Some(operation) => value_after(operation),
@@ -295,7 +295,7 @@ fn sole_culprit<'a>(register: &Register, offender: &'a RegisterOperation) -> Opt
 
 /// Blames a conflict on `culprit`. Without a culprit, refers to the other operations, which
 /// [`explain_possible_values`] mentions in the preceding sentence.
-fn assign_blame(culprit: Option<&str>, key: &str) -> Markup {
+fn assign_blame(culprit: Option<&str>, key: &str) -> Html {
     html! {
         @if let Some(node) = culprit {
             " Without the reads of " (name(node)) ", the history of " (key) " is linearizable."
@@ -322,7 +322,7 @@ fn explain_stale(
     offender: &RegisterOperation,
     source: Option<usize>,
     newer: usize,
-) -> Markup {
+) -> Html {
     html! {
         @match source.and_then(|index| find(register, index)) {
             Some(source) => { "That value was last set by " (mention(source)) }
@@ -340,7 +340,7 @@ fn explain_stale(
 }
 
 /// Refers to an operation in a sentence, such as `write 4 (c1 on n0)`.
-fn mention(operation: &RegisterOperation) -> Markup {
+fn mention(operation: &RegisterOperation) -> Html {
     html! { code { (label(operation)) } " (" (client_and_node(&operation.origin)) ")" }
 }
 

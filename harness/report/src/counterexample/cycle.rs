@@ -12,7 +12,7 @@
 //! that cause it. The transactions are stacked in the order of the cycle, so edges and labels never
 //! cross, however long the cycle is.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::counterexample::{Cycle, Dependency, Transaction};
 use swelkie_protocol::text::counted;
 
@@ -130,7 +130,7 @@ impl<'a> Row<'a> {
         cell.left + cell.width / 2
     }
 
-    fn draw(&self) -> Markup {
+    fn draw(&self) -> Html {
         html! {
             g.transaction data-index=(self.transaction.origin.index) {
                 @for cell in &self.cells {
@@ -203,7 +203,7 @@ impl Arrow {
         }
     }
 
-    fn draw(&self) -> Markup {
+    fn draw(&self) -> Html {
         let (x, y) = self.tip;
         let (label_x, label_y) = self.label_position;
         html! {
@@ -239,7 +239,7 @@ fn edge_label(edge: &Dependency) -> String {
 }
 
 /// Renders the graph of `cycle`, and a sentence for each edge.
-pub(super) fn render(cycle: &Cycle, transactions: &[Transaction]) -> Markup {
+pub(super) fn render(cycle: &Cycle, transactions: &[Transaction]) -> Html {
     html! {
         div.cycle {
             @if let Some(graph) = graph(cycle, transactions) {
@@ -260,7 +260,7 @@ pub(super) fn render(cycle: &Cycle, transactions: &[Transaction]) -> Markup {
 }
 
 /// Draws the graph. Returns `None` if the cycle is empty or one of its transactions is not listed.
-fn graph(cycle: &Cycle, transactions: &[Transaction]) -> Option<Markup> {
+fn graph(cycle: &Cycle, transactions: &[Transaction]) -> Option<Html> {
     let rows = lay_out_rows(cycle, transactions)?;
     let bottom = rows.last()?;
 

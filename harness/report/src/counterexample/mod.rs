@@ -11,7 +11,7 @@ mod cycle;
 mod timeline;
 mod transactions;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::counterexample::{Counterexample, Origin};
 use swelkie_checkers::{Anomaly, Outcome};
 use swelkie_engine::FaultRecord;
@@ -46,8 +46,8 @@ impl<'a> From<&'a Report> for Cluster<'a> {
 
 /// The content of a figure.
 struct Parts {
-    explanation: Markup,
-    body: Markup,
+    explanation: Html,
+    body: Html,
 }
 
 /// Returns the escaped heading of `anomaly`, such as `Stale read on n2`. Returns `None` if the
@@ -73,7 +73,7 @@ pub(crate) fn cause_heading(
 
 /// Renders the counterexample of `anomaly`, followed by the checker's text in a collapsed block.
 /// Returns `None` if the anomaly has no counterexample.
-pub(crate) fn figure(anomaly: &Anomaly, cluster: Cluster) -> Option<Markup> {
+pub(crate) fn figure(anomaly: &Anomaly, cluster: Cluster) -> Option<Html> {
     let heading = heading(anomaly, cluster)?;
     let parts = match anomaly.counterexample.as_deref()? {
         Counterexample::Register(register) => timeline::render(register, &heading, cluster)?,

@@ -19,7 +19,7 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::counterexample::{Origin, Reason, Register, RegisterOperation};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
@@ -89,7 +89,7 @@ fn has_model(register: &Register) -> bool {
 }
 
 /// Returns a sentence that counts what the drawing omits, or nothing if `count` is zero.
-fn not_shown(count: usize, singular: &str, plural: &str) -> Markup {
+fn not_shown(count: usize, singular: &str, plural: &str) -> Html {
     html! {
         @if count > 0 { " Also not shown: " (counted(count as u64, singular, plural)) "." }
     }
@@ -446,7 +446,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Draws the names of the lanes. They are a separate image, which does not scroll.
-    fn lane_names(&self) -> Markup {
+    fn lane_names(&self) -> Html {
         let mut names: Vec<String> = (0..self.lanes.len())
             .map(|lane| client_and_node(self.lane_origin(lane)))
             .collect();
@@ -475,7 +475,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Explains the symbols that occur in the drawing.
-    fn legend(&self) -> Markup {
+    fn legend(&self) -> Html {
         let operations = &self.register.operations;
         html! {
             ul.key {
@@ -495,7 +495,7 @@ impl<'a> Timeline<'a> {
 
     /// Draws the timeline. SVG paints in document order, so the faults come first as the
     /// background, and the numbered points come last.
-    fn drawing(&self, heading: &str) -> Markup {
+    fn drawing(&self, heading: &str) -> Html {
         let width = self.width;
         let height = self.height();
         let points: Vec<(usize, usize)> = self
@@ -529,7 +529,7 @@ impl<'a> Timeline<'a> {
 
     /// Draws the bar of an operation, which is faint if it is neither the offender nor in the
     /// order.
-    fn operation(&self, index: usize) -> Markup {
+    fn operation(&self, index: usize) -> Html {
         let operation = &self.register.operations[index];
         let is_offender = self.is_offender(index);
         let is_indeterminate = operation.end.is_none();
@@ -576,7 +576,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Draws the register's values, and the offender's interval across them.
-    fn value_lane(&self) -> Markup {
+    fn value_lane(&self) -> Html {
         let values = self.values();
         // Each value lasts until the next one begins, and the last one until the right edge.
         let ends = values
@@ -609,7 +609,7 @@ impl<'a> Timeline<'a> {
 
     /// Draws a fault as a labeled band across the lanes, with extra shading on the lanes of its
     /// targets. A start or end without a column extends the band to the edge of the drawing.
-    fn fault(&self, index: usize) -> Markup {
+    fn fault(&self, index: usize) -> Html {
         let fault = self.faults[index];
         let left = self.x(Event::FaultStart(index)).unwrap_or(0);
         let right = self.x(Event::FaultEnd(index)).unwrap_or(self.width);
@@ -676,7 +676,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn axis(&self) -> Markup {
+    fn axis(&self) -> Html {
         let bottom = self.top(self.lanes.len() + 1);
         html! {
             @for AxisLabel { x, text, center } in self.axis_labels() {

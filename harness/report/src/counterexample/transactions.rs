@@ -1,6 +1,6 @@
 //! Renders a transaction anomaly: its cycles as graphs, or else its transactions as a table.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::counterexample::{Cycle, DependencyKind, Step, Transaction, Transactions};
 use swelkie_checkers::{Anomaly, AnomalyKind, Phenomenon};
 use swelkie_protocol::text::{counted, list};
@@ -47,7 +47,7 @@ pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
 }
 
 /// Renders the graph of each cycle, followed by a collapsed table of the transactions.
-fn cycles(group: &Transactions) -> Markup {
+fn cycles(group: &Transactions) -> Html {
     let (open, collapsed) = group.cycles.split_at(group.cycles.len().min(OPEN_CYCLES));
     let more = collapsed.len() + group.omitted;
     html! {
@@ -64,7 +64,7 @@ fn cycles(group: &Transactions) -> Markup {
 }
 
 /// Renders one cycle. If `group` has several, a title says which order of writes it assumes.
-fn case(cycle: &Cycle, group: &Transactions) -> Markup {
+fn case(cycle: &Cycle, group: &Transactions) -> Html {
     html! {
         @if group.cycles.len() + group.omitted > 1 { h4 { (assumptions(cycle)) } }
         (cycle::render(cycle, &group.transactions))
@@ -157,7 +157,7 @@ pub(super) fn step_label(step: &Step, max: usize) -> String {
 }
 
 /// Renders one row per transaction, and highlights the steps on `key`.
-fn table(transactions: &[Transaction], key: Option<&str>) -> Markup {
+fn table(transactions: &[Transaction], key: Option<&str>) -> Html {
     let has_times = transactions
         .iter()
         .any(|transaction| transaction.origin.invoked.is_some());
@@ -189,7 +189,7 @@ fn table(transactions: &[Transaction], key: Option<&str>) -> Markup {
 
 /// Renders the steps of a transaction. If `key` is given, steps on other keys appear only near the
 /// start of the transaction.
-fn step_list(steps: &[Step], key: Option<&str>) -> Markup {
+fn step_list(steps: &[Step], key: Option<&str>) -> Html {
     html! {
         @for (index, step) in steps.iter().enumerate() {
             @if key.is_none_or(|key| key == step.key) {

@@ -1,7 +1,7 @@
 //! Renders what went wrong in a run or a history as HTML: the causes in brief, and each anomaly
 //! with its evidence.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::catalog::{Source, describe};
 use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_protocol::Time;
@@ -36,7 +36,7 @@ impl<'a> Findings<'a> {
     }
 
     /// Renders each cause in one sentence, with links to its anomalies.
-    pub(super) fn causes(&self) -> Markup {
+    pub(super) fn causes(&self) -> Html {
         html! {
             section #causes aria-label="Causes" {
                 @for cause in self.causes {
@@ -54,7 +54,7 @@ impl<'a> Findings<'a> {
         }
     }
 
-    fn cause(&self, cause: &Cause) -> Markup {
+    fn cause(&self, cause: &Cause) -> Html {
         let listed = self.listed(cause);
         let target = listed.first().map(|&(index, _)| url(index));
         let heading = counterexample::cause_heading(cause, self.anomalies, self.cluster);
@@ -109,7 +109,7 @@ impl<'a> Findings<'a> {
 
     /// Renders all anomalies in full. Drawings are large, so all but the first anomaly of each cause
     /// are collapsed.
-    pub(super) fn evidence(&self) -> Markup {
+    pub(super) fn evidence(&self) -> Html {
         html! {
             @for cause in self.causes {
                 @if let Some((&first, rest)) = self.listed(cause).split_first() {
@@ -125,7 +125,7 @@ impl<'a> Findings<'a> {
         }
     }
 
-    fn anomaly(&self, (index, anomaly): (usize, &Anomaly)) -> Markup {
+    fn anomaly(&self, (index, anomaly): (usize, &Anomaly)) -> Html {
         let metric = anomaly.metric.as_deref();
         let is_about_traffic = anomaly.kind == AnomalyKind::MessageStorm
             || metric.is_some_and(|name| describe(name).source == Source::Traffic);
@@ -158,7 +158,7 @@ fn url(index: usize) -> String {
 }
 
 /// Renders the log lines that the terminal's summary quotes, or nothing if there are none.
-pub(super) fn last_logs(lines: &[LogLine]) -> Markup {
+pub(super) fn last_logs(lines: &[LogLine]) -> Html {
     if lines.is_empty() {
         return html! {};
     }
@@ -170,7 +170,7 @@ pub(super) fn last_logs(lines: &[LogLine]) -> Markup {
 }
 
 /// Renders the protocol violations that no cause describes, or nothing if there are none.
-pub(super) fn violations(report: &Report) -> Markup {
+pub(super) fn violations(report: &Report) -> Html {
     let violations: Vec<&ViolationReport> = report
         .violations
         .iter()
@@ -184,7 +184,7 @@ pub(super) fn violations(report: &Report) -> Markup {
     page::section("violations", "Protocol violations", list)
 }
 
-fn violation_item(violation: &ViolationReport) -> Markup {
+fn violation_item(violation: &ViolationReport) -> Html {
     let occurrences = match violation.count {
         1 => String::new(),
         count => format!(" ({} times)", grouped(count)),

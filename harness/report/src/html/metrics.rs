@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_checkers::catalog::describe;
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_store::report::Report;
@@ -11,12 +11,12 @@ use crate::page::safe_line;
 use crate::summary::{Detail, message_types, metrics};
 
 /// Renders the numbers of the brief terminal summary.
-pub(crate) fn main_numbers(report: &Report) -> Markup {
+pub(crate) fn main_numbers(report: &Report) -> Html {
     html! { dl.numbers { (definitions(metrics::brief_facts(report))) } }
 }
 
 /// Renders the notice that the run was cut short, or nothing if it was not.
-pub(crate) fn early_stop(report: &Report) -> Markup {
+pub(crate) fn early_stop(report: &Report) -> Html {
     html! {
         @if let Some((label, text)) = metrics::early_stop(report) {
             p #stopped { "Swelkie " (label) " " (text) "." }
@@ -25,26 +25,26 @@ pub(crate) fn early_stop(report: &Report) -> Markup {
 }
 
 /// Renders the numbers of the full terminal summary.
-pub(crate) fn key_metrics(report: &Report) -> Markup {
+pub(crate) fn key_metrics(report: &Report) -> Html {
     html! { dl.facts { (definitions(metrics::facts(report))) } }
 }
 
-fn definitions(facts: Vec<metrics::SummaryLine>) -> Markup {
+fn definitions(facts: Vec<metrics::SummaryLine>) -> Html {
     html! { @for (label, text) in facts { dt { (label) } dd { (safe_line(&text)) } } }
 }
 
 /// Renders the outcomes and latencies of each kind of operation.
-pub(crate) fn operations_table(all: &Metrics) -> Markup {
+pub(crate) fn operations_table(all: &Metrics) -> Html {
     table(&metrics::operations(all))
 }
 
 /// Renders the messages and bytes between nodes for each type of message.
-pub(crate) fn message_types_table(report: &Report) -> Markup {
+pub(crate) fn message_types_table(report: &Report) -> Html {
     table(&message_types::table(report, Detail::Full))
 }
 
 /// Renders a row of headings and the further `rows`, each of which has a name and then numbers.
-fn table(rows: &[Vec<String>]) -> Markup {
+fn table(rows: &[Vec<String>]) -> Html {
     html! {
         @if let Some((headings, rows)) = rows.split_first() {
             table {
@@ -63,7 +63,7 @@ fn table(rows: &[Vec<String>]) -> Markup {
 }
 
 /// Renders all metrics: a table with one row per distribution, then a list of the scalar metrics.
-pub(crate) fn all_metrics(metrics: &Metrics) -> Markup {
+pub(crate) fn all_metrics(metrics: &Metrics) -> Html {
     let mut distributions: BTreeMap<&str, Quantiles> = BTreeMap::new();
     let mut scalars = Vec::new();
     for (name, &metric) in &metrics.0 {
@@ -107,7 +107,7 @@ fn split_quantile<'a>(metrics: &Metrics, name: &'a str) -> Option<(&'a str, usiz
     is_distribution.then_some((distribution, column))
 }
 
-fn distribution_table(distributions: &BTreeMap<&str, Quantiles>) -> Markup {
+fn distribution_table(distributions: &BTreeMap<&str, Quantiles>) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Quantiles" {
             table {

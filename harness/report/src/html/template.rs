@@ -14,7 +14,7 @@
 //! Without the script, and in print, the same elements follow each other as a document.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Metrics, Verdict};
 use swelkie_engine::FaultRecord;
@@ -42,11 +42,11 @@ const MAX_OPEN_FAULTS: usize = 5;
 struct Tab {
     id: &'static str,
     title: &'static str,
-    content: Markup,
+    content: Html,
 }
 
 impl Tab {
-    fn new(id: &'static str, title: &'static str, content: Markup) -> Tab {
+    fn new(id: &'static str, title: &'static str, content: Html) -> Tab {
         Tab { id, title, content }
     }
 }
@@ -79,7 +79,10 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
     page.render_with(&Additions {
         head: html! {
             meta http-equiv="Content-Security-Policy" content=(ASSETS.policy);
-            style { (PreEscaped(page::STYLE)) (PreEscaped(ASSETS.style)) }
+            style {
+                (Html::from_already_escaped_const(page::STYLE))
+                (Html::from_already_escaped_const(ASSETS.style))
+            }
         },
         header: html! {
             @if !report.run.command.is_empty() {
@@ -92,14 +95,14 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
         },
         end: html! {
             (embedded_data(data))
-            script type="module" { (PreEscaped(&ASSETS.script)) }
+            script type="module" { (Html::from_already_escaped_const(&ASSETS.script)) }
         },
     })
 }
 
 /// Renders the panel that stays visible beside every tab: the causes of the failure, or the main
 /// numbers if there are none, and any notes.
-fn summary(report: &Report, data: &ReportData) -> Markup {
+fn summary(report: &Report, data: &ReportData) -> Html {
     let shown = report.shown_warnings();
     let mut warnings: Vec<String> = shown.iter().map(ToString::to_string).collect();
     warnings.extend_from_slice(&report.run.render_errors);
@@ -174,7 +177,7 @@ fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
 }
 
 /// Renders the containers with these ids, which `assets/main.js` fills.
-fn plots(ids: &[&str]) -> Markup {
+fn plots(ids: &[&str]) -> Html {
     html! { @for id in ids { div.plot id=(id) {} } }
 }
 
@@ -214,7 +217,7 @@ pub(super) fn render_history(
     page.render()
 }
 
-fn metrics_section(all: &Metrics) -> Markup {
+fn metrics_section(all: &Metrics) -> Html {
     page::collapsed_section("metrics", "All metrics", metrics::all_metrics(all))
 }
 
@@ -222,7 +225,7 @@ fn metrics_section(all: &Metrics) -> Markup {
 ///
 /// The graph is embedded, because a link to `flame.svg` works only while the report is next to the
 /// run's files. It is embedded as an image, so its scripts do not run.
-fn flame_graph(report: &Report, data: &ReportData) -> Option<Markup> {
+fn flame_graph(report: &Report, data: &ReportData) -> Option<Html> {
     let trace = report.run.trace.as_ref()?;
     let svg = data.flame_graph.as_ref()?;
     Some(html! {
@@ -304,7 +307,7 @@ fn describe_load(report: &Report) -> String {
 }
 
 /// Renders the table of faults. A long table is collapsed, because the diagram shows the faults too.
-fn faults(faults: &[FaultRecord]) -> Markup {
+fn faults(faults: &[FaultRecord]) -> Html {
     if faults.is_empty() {
         return html! {};
     }
@@ -334,7 +337,7 @@ fn faults(faults: &[FaultRecord]) -> Markup {
     }
 }
 
-fn fault_row(fault: &FaultRecord, has_catch_up: bool) -> Markup {
+fn fault_row(fault: &FaultRecord, has_catch_up: bool) -> Html {
     html! {
         tr {
             th scope="row" { (safe_line(&fault.name)) }
@@ -356,12 +359,14 @@ fn fault_row(fault: &FaultRecord, has_catch_up: bool) -> Markup {
 }
 
 /// Renders the embedded data as base64, which cannot contain markup.
-fn embedded_data(data: &ReportData) -> Markup {
+fn embedded_data(data: &ReportData) -> Html {
     html! {
-        script #data-run type="application/octet-stream" { (PreEscaped(BASE64_STANDARD.encode(&data.container))) }
+        script #data-run type="application/octet-stream" {
+            (Html::from_already_escaped(BASE64_STANDARD.encode(&data.container)))
+        }
         @for (index, block) in data.blocks.iter().enumerate() {
             script id={ "data-bodies-" (index) } type="application/octet-stream" {
-                (PreEscaped(BASE64_STANDARD.encode(block)))
+                (Html::from_already_escaped(BASE64_STANDARD.encode(block)))
             }
         }
     }

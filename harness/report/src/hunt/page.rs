@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
@@ -63,7 +63,7 @@ fn card_id(index: usize) -> String {
 }
 
 /// Renders a table with one row per finding, which links to its card.
-fn overview(findings: &[HuntFinding]) -> Markup {
+fn overview(findings: &[HuntFinding]) -> Html {
     html! {
         div.scroll {
             table {
@@ -95,7 +95,7 @@ fn overview(findings: &[HuntFinding]) -> Markup {
 
 impl HuntFinding {
     /// Renders the cause, its evidence and how to reproduce it.
-    fn card(&self, index: usize, store: &Path) -> Markup {
+    fn card(&self, index: usize, store: &Path) -> Html {
         let link_text = if self.is_minimized() {
             "Open the minimized run"
         } else {
@@ -122,7 +122,7 @@ impl HuntFinding {
     }
 
     /// Renders the description and the first counterexample.
-    fn evidence(&self) -> Markup {
+    fn evidence(&self) -> Html {
         let figure = self.figure();
 
         // Without a diagnosis, the description is the text of the anomaly, which a figure includes.
@@ -145,7 +145,7 @@ impl HuntFinding {
     }
 
     /// Draws the counterexample of the first anomaly, if it has one.
-    fn figure(&self) -> Option<Markup> {
+    fn figure(&self) -> Option<Html> {
         let index = *self.cause()?.anomalies.first()?;
         let anomaly = self.report.anomalies.get(index)?;
         counterexample::figure(anomaly, Cluster::from(&self.report))

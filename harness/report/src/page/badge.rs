@@ -1,6 +1,6 @@
 //! The verdict at the top of a page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::Validity;
 use swelkie_store::ExitStatus;
@@ -63,7 +63,7 @@ impl Badge {
 
     /// Renders the icon and the label. The badge has a border in a heading, and none in a table.
     #[must_use]
-    pub fn render(self) -> Markup {
+    pub fn render(self) -> Html {
         html! {
             span.verdict.(self.class()) {
                 span.icon aria-hidden="true" { (self.icon()) } " " (self.label())

@@ -12,7 +12,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::excerpt;
@@ -144,17 +144,17 @@ pub struct Page {
     /// The parameters that the header lists.
     pub facts: Vec<Fact>,
     /// The content below the header.
-    pub body: Markup,
+    pub body: Html,
 }
 
 /// The parts that a page with a script adds to the frame.
 pub(crate) struct Additions {
     /// Elements of `<head>`, which must include [`STYLE`] or a link to it.
-    pub head: Markup,
+    pub head: Html,
     /// The end of the header, such as a navigation bar.
-    pub header: Markup,
+    pub header: Html,
     /// The end of `<body>`.
-    pub end: Markup,
+    pub end: Html,
 }
 
 impl Page {
@@ -164,7 +164,7 @@ impl Page {
         self.render_with(&Additions {
             head: html! {
                 meta http-equiv="Content-Security-Policy" content=(STATIC_POLICY);
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             },
             header: html! {},
             end: html! {},
@@ -218,7 +218,7 @@ impl Page {
         }
     }
 
-    fn header(&self) -> Markup {
+    fn header(&self) -> Html {
         // An experiment's answer is too long for a heading, so its question takes that place.
         let is_experiment = self.kind == PageKind::Experiment;
         let (answer, further) = match self.kind {
@@ -249,7 +249,7 @@ impl Page {
 
 /// Renders facts as a list of names and values.
 #[must_use]
-pub fn facts(facts: &[Fact]) -> Markup {
+pub fn facts(facts: &[Fact]) -> Html {
     html! {
         @if !facts.is_empty() {
             dl.facts {
@@ -268,7 +268,7 @@ pub fn facts(facts: &[Fact]) -> Markup {
 
 /// Renders a section with a heading. `id` is the target for links.
 #[must_use]
-pub fn section(id: &str, title: &str, content: Markup) -> Markup {
+pub fn section(id: &str, title: &str, content: Html) -> Html {
     html! {
         section id=(id) aria-labelledby={ (id) "-title" } {
             h2 id={ (id) "-title" } { (title) }
@@ -279,7 +279,7 @@ pub fn section(id: &str, title: &str, content: Markup) -> Markup {
 
 /// Renders a section that shows only its heading until the reader opens it.
 #[must_use]
-pub fn collapsed_section(id: &str, title: &str, content: Markup) -> Markup {
+pub fn collapsed_section(id: &str, title: &str, content: Html) -> Html {
     html! {
         section id=(id) aria-labelledby={ (id) "-title" } {
             details {
@@ -291,12 +291,12 @@ pub fn collapsed_section(id: &str, title: &str, content: Markup) -> Markup {
 }
 
 /// Renders a sentence of advice, in which backticks enclose code.
-pub(crate) fn advice(text: &str) -> Markup {
+pub(crate) fn advice(text: &str) -> Html {
     html! { strong { "Likely cause: " } (with_code(text)) }
 }
 
 /// Renders text in which backticks enclose code.
-pub(crate) fn with_code(text: &str) -> Markup {
+pub(crate) fn with_code(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -305,7 +305,7 @@ pub(crate) fn with_code(text: &str) -> Markup {
 }
 
 /// Renders a name such as `hub:up=timed,down=50ms`, and lets a line break after its punctuation.
-pub(crate) fn breakable(name: &str) -> Markup {
+pub(crate) fn breakable(name: &str) -> Html {
     html! {
         @for (index, part) in name.split_inclusive(['/', ':', ',']).enumerate() {
             @if index > 0 { wbr; }
@@ -316,7 +316,7 @@ pub(crate) fn breakable(name: &str) -> Markup {
 
 /// Renders the section for warnings, or nothing if there are none.
 #[must_use]
-pub fn warnings(warnings: &[impl ToString]) -> Markup {
+pub fn warnings(warnings: &[impl ToString]) -> Html {
     if warnings.is_empty() {
         return html! {};
     }
@@ -366,7 +366,7 @@ pub(crate) fn first_line(text: &str) -> String {
 }
 
 /// Renders the lines after the first, which quote a log or a stack trace.
-pub(crate) fn further_lines(text: &str) -> Markup {
+pub(crate) fn further_lines(text: &str) -> Html {
     let lines: Vec<&str> = text.lines().skip(1).collect();
     html! {
         @if !lines.is_empty() {

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use hyper::Uri;
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_protocol::text::excerpt;
 use swelkie_store::archive::{self, RunState};
 
@@ -160,7 +160,7 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
 }
 
 /// Explains why `store` has no runs. Its full path helps the reader to notice a wrong `--store`.
-fn empty_store(store: &Path) -> Markup {
+fn empty_store(store: &Path) -> Html {
     let path = std::path::absolute(store).unwrap_or_else(|_| store.to_owned());
     let path = page::safe_line(&path.to_string_lossy());
     html! {
@@ -176,7 +176,7 @@ fn empty_store(store: &Path) -> Markup {
     }
 }
 
-fn saved_page_table(pages: &[SavedPage]) -> Markup {
+fn saved_page_table(pages: &[SavedPage]) -> Html {
     html! {
         div.scroll {
             table.unwrapped {
@@ -189,7 +189,7 @@ fn saved_page_table(pages: &[SavedPage]) -> Markup {
     }
 }
 
-fn saved_page_row(page: &SavedPage) -> Markup {
+fn saved_page_row(page: &SavedPage) -> Html {
     let entry = &page.entry;
     let url = path_url(&page.directory);
     let saved = humantime::format_rfc3339_seconds(page.modified).to_string();
@@ -210,7 +210,7 @@ fn saved_page_row(page: &SavedPage) -> Markup {
 }
 
 /// Renders one link per verdict, and marks the one that `query` selects.
-fn verdict_filters(query: Query) -> Markup {
+fn verdict_filters(query: Query) -> Html {
     let verdicts = [None].into_iter().chain(RunState::ALL.map(Some));
     html! {
         nav.filters aria-label="Verdicts" {
@@ -224,7 +224,7 @@ fn verdict_filters(query: Query) -> Markup {
     }
 }
 
-fn run_table(runs: &[RunRow], query: Query) -> Markup {
+fn run_table(runs: &[RunRow], query: Query) -> Html {
     // Omit the age and the workload, which the start time and the run's name already show.
     let mut columns = Column::for_runs(runs);
     columns.retain(|column| !matches!(column, Column::Age | Column::Workload));
@@ -245,7 +245,7 @@ fn run_table(runs: &[RunRow], query: Query) -> Markup {
 }
 
 /// Renders a heading as a link that sorts by its column, or reverses the order if that is the case.
-fn heading(column: Column, query: Query) -> Markup {
+fn heading(column: Column, query: Query) -> Html {
     let current = query.order.unwrap_or(Order::NEWEST_FIRST);
     let is_sorted = current.column == column;
     let direction = if current.is_descending {
@@ -270,7 +270,7 @@ fn heading(column: Column, query: Query) -> Markup {
     }
 }
 
-fn cell(run: &RunRow, column: Column) -> Markup {
+fn cell(run: &RunRow, column: Column) -> Html {
     match column {
         Column::Run => {
             // The run's own page shows its progress, or the reason why it is unreadable.

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use swelkie_protocol::text::{excerpt, grouped, printable};
 use swelkie_store::archive::RunState;
 
@@ -80,7 +80,7 @@ pub(super) fn badge(state: RunState) -> Option<Badge> {
 }
 
 /// Renders the reason why `run` does not count toward the result of its suite, if there is one.
-pub(super) fn skip_note(run: &RunRow) -> Markup {
+pub(super) fn skip_note(run: &RunRow) -> Html {
     html! {
         @if let Some(reason) = &run.skipped {
             div.warn { "Skipped in the overall result: " (excerpt(reason, MAX_TEXT_CHARS)) }
@@ -130,7 +130,7 @@ pub(super) fn saved_page_files(page: &SavedPage, files: &ServedFiles) -> String 
     })
 }
 
-fn file_list(parent_url: &str, files: &ServedFiles) -> Markup {
+fn file_list(parent_url: &str, files: &ServedFiles) -> Html {
     let list = html! {
         table {
             tbody {

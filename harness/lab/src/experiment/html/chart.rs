@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 
 use itertools::Itertools as _;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
@@ -75,7 +75,7 @@ type Plot<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<Axis, Axis>>;
 pub(crate) type DrawResult = Result<(), DrawingAreaErrorKind<io::Error>>;
 
 /// Returns an `<svg>` element of `size` pixels with the contents that `draw` adds.
-pub(super) fn svg(size: (u32, u32), draw: impl FnOnce(&Canvas) -> DrawResult) -> Markup {
+pub(super) fn svg(size: (u32, u32), draw: impl FnOnce(&Canvas) -> DrawResult) -> Html {
     let mut svg = String::new();
     {
         let canvas = SVGBackend::with_string(&mut svg, size).into_drawing_area();
@@ -84,7 +84,7 @@ pub(super) fn svg(size: (u32, u32), draw: impl FnOnce(&Canvas) -> DrawResult) ->
             .expect("drawing into a string cannot fail");
     }
     // The SVG backend escapes all text.
-    PreEscaped(svg)
+    Html::from_already_escaped(svg)
 }
 
 /// A line chart.
@@ -283,12 +283,12 @@ impl Chart {
 
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     /// Series with the same name share an entry, unless they were given different colors.
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         let mut anchors = Vec::new();
         let drawing = svg(SIZE, |canvas| self.draw(canvas, &mut anchors));
         // Insert the tooltips into the finished drawing, because plotters cannot draw them.
         let ending = self.tooltips(&anchors).into_string() + "</svg>";
-        let svg = PreEscaped(drawing.into_string().replacen("</svg>", &ending, 1));
+        let svg = Html::from_already_escaped(drawing.into_string().replacen("</svg>", &ending, 1));
 
         let mut points = self.series.iter().flat_map(|series| &series.points);
         let has_arrows = points.any(|point| point.is_lower_bound.contains(&true));
@@ -316,7 +316,7 @@ impl Chart {
     }
 
     /// Renders an invisible circle with a tooltip at each of the `anchors` of the labels.
-    fn tooltips(&self, anchors: &[(&str, Pixel)]) -> Markup {
+    fn tooltips(&self, anchors: &[(&str, Pixel)]) -> Html {
         // A circle may cover those of its neighbors, so its tooltip describes them too.
         let describe_points_near = |(x, y): Pixel| {
             let points = self.labels.iter().zip(anchors);

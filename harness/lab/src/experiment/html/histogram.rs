@@ -2,7 +2,7 @@
 //!
 //! Gossip tends to reach either almost all nodes or almost none, which a mean does not show.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::prelude::*;
 
 use super::chart::{Canvas, DrawResult, FONT, PALETTE, svg};
@@ -19,7 +19,7 @@ const BINS: usize = (100 / BIN_WIDTH) as usize;
 const MIN_HEIGHT: f64 = 2.0;
 
 /// Renders the histogram of a cell as a `<figure>`.
-pub(super) fn histogram(cell: &CellResult) -> Markup {
+pub(super) fn histogram(cell: &CellResult) -> Html {
     let name = cell.format_labels();
     html! {
         figure {

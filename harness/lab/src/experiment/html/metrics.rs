@@ -1,7 +1,7 @@
 //! Draws each metric of an experiment's table: as lines if the rows sweep a number, or else as bars.
 
 use itertools::Itertools as _;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::axis::Axis;
 use super::chart::{Chart, Kind, Mark, PALETTE, Point, Series};
@@ -19,7 +19,7 @@ pub(super) fn figures(
     experiment: &Experiment,
     cells: &[CellResult],
     metrics: &[Metric],
-) -> Vec<Markup> {
+) -> Vec<Html> {
     let x = experiment.x.as_ref();
     let swept = match x {
         Some(XAxis::Setting(name)) => Some(name.as_str()),
@@ -145,7 +145,7 @@ pub(super) fn lines(groups: &[Group], metric: Metric, x: Option<&XAxis>) -> Opti
 }
 
 /// Renders one bar for each row. The bars are HTML, so that long names can wrap.
-fn bars(groups: &[Group], metric: Metric) -> Markup {
+fn bars(groups: &[Group], metric: Metric) -> Html {
     // The length of a bar means nothing on a logarithmic axis, so even the residue is linear here.
     let end = if metric.is_fraction() {
         100.0

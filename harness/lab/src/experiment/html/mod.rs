@@ -18,7 +18,7 @@ mod tests;
 mod threshold;
 pub mod tradeoff;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use super::table::{self, Table};
 use super::{Experiment, conclusion};
@@ -36,7 +36,7 @@ const MAIN_CHARTS: usize = 2;
 
 /// Renders the content of an experiment's report, without its title.
 #[must_use]
-pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Threshold]) -> Markup {
+pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Threshold]) -> Html {
     let metrics: Vec<Metric> = Metric::all()
         .filter(|&metric| table::measured_values(cells, metric).next().is_some())
         .collect();
@@ -49,7 +49,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
 
     let shown = experiment.shown_metrics(cells);
     let searches = threshold::charts(&experiment.searches, thresholds);
-    let mut charts: Vec<Markup> = searches.iter().map(Chart::render).collect();
+    let mut charts: Vec<Html> = searches.iter().map(Chart::render).collect();
     charts.extend(metrics::figures(experiment, cells, &shown));
     let (main_charts, other_charts) = charts.split_at(charts.len().min(MAIN_CHARTS));
 
@@ -85,7 +85,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
 /// Renders the content of the report of a program's `curves`, none of which may be empty. It leaves
 /// out their [answers](Curve::answer), which are the headline.
 #[must_use]
-pub fn render_curves(curves: &[Curve]) -> Markup {
+pub fn render_curves(curves: &[Curve]) -> Html {
     without_control_characters(html! {
         @for curve in curves {
             section {
@@ -103,7 +103,7 @@ pub fn render_curves(curves: &[Curve]) -> Markup {
 }
 
 /// Renders the parts of `text` between backticks as code.
-fn with_code(text: &str) -> Markup {
+fn with_code(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
@@ -112,21 +112,21 @@ fn with_code(text: &str) -> Markup {
 }
 
 /// Replaces control characters, which are invalid in HTML and XML even when escaped.
-fn without_control_characters(markup: Markup) -> Markup {
+fn without_control_characters(markup: Html) -> Html {
     let text = markup.into_string();
-    PreEscaped(text.replace(|c: char| c.is_control() && c != '\n', "\u{fffd}"))
+    Html::from_already_escaped(text.replace(|c: char| c.is_control() && c != '\n', "\u{fffd}"))
 }
 
 /// Renders a section that shows only its heading until the reader opens it.
-fn folded(title: &str, content: Markup) -> Markup {
+fn folded(title: &str, content: Html) -> Html {
     html! { section { details { summary { h2 { (title) } } (content) } } }
 }
 
-fn figures(charts: &[Markup]) -> Markup {
+fn figures(charts: &[Html]) -> Html {
     html! { div.figures { @for chart in charts { (chart) } } }
 }
 
-fn coverage_distribution(cells: &[CellResult]) -> Markup {
+fn coverage_distribution(cells: &[CellResult]) -> Html {
     html! {
         p.description { "Trials by the percentage of nodes reached." }
         div.figures.small { @for cell in cells { (histogram(cell)) } }
@@ -134,7 +134,7 @@ fn coverage_distribution(cells: &[CellResult]) -> Markup {
 }
 
 /// Renders a table, or nothing if the table has no rows.
-fn render_table(table: &Table) -> Markup {
+fn render_table(table: &Table) -> Html {
     if table.rows.is_empty() {
         return html! {};
     }
@@ -165,7 +165,7 @@ fn column_class(table: &Table, column: usize) -> Option<&'static str> {
     (column >= table.text_columns).then_some("number")
 }
 
-fn definitions(metrics: &[Metric]) -> Markup {
+fn definitions(metrics: &[Metric]) -> Html {
     html! {
         p.prose {
             "Confidence intervals are 95%, for a number of trials fixed in advance: \

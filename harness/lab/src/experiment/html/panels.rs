@@ -1,7 +1,7 @@
 //! Line charts of results from outside the lab, each of which shows one figure against the same
 //! parameter.
 
-use maud::Markup;
+use maud::Html;
 
 use super::chart::{Chart, GRAY, Kind, Label, Point, Series};
 
@@ -65,7 +65,7 @@ pub enum Standing {
 
 /// Renders each of `panels` that has a measurement.
 #[must_use]
-pub fn figures(parameter: &Parameter, panels: &[Panel]) -> Vec<Markup> {
+pub fn figures(parameter: &Parameter, panels: &[Panel]) -> Vec<Html> {
     panels
         .iter()
         .filter(|panel| panel.lines.iter().any(|line| !line.measurements.is_empty()))

@@ -1,7 +1,7 @@
 //! Charts of a benefit, such as the probability of reaching all nodes, against its cost in messages.
 
 use itertools::Itertools as _;
-use maud::Markup;
+use maud::Html;
 
 use super::chart::{Chart, GRAY, Kind, Label, Point, Series};
 
@@ -38,7 +38,7 @@ pub struct Tradeoff {
 
 /// Renders each of `tradeoffs` that has contenders. A name has the same color in all the charts.
 #[must_use]
-pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Markup> {
+pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Html> {
     let all = tradeoffs.iter().flat_map(|tradeoff| &tradeoff.contenders);
     let mut colored: Vec<&str> = all.map(|each| each.name.as_str()).unique().collect();
     // With more contenders than colors, only the best ones get a color, and the others are gray.

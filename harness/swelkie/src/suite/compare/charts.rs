@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use itertools::Itertools as _;
-use maud::Markup;
+use maud::Html;
 use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_lab::experiment::html::panels::{self, Line, Measurement, Panel, Parameter, Standing};
@@ -117,7 +117,7 @@ fn unit_of(limit: Limit) -> (&'static str, f64) {
 
 impl Ranking<'_> {
     /// Renders the charts of the page.
-    pub(super) fn charts(&self) -> Vec<Markup> {
+    pub(super) fn charts(&self) -> Vec<Html> {
         match SweepAxis::choose(self.results.suite) {
             Some(axis) => panels::figures(&axis.parameter, &self.panels(&axis)),
             None => tradeoff::figures(&self.tradeoffs()),
