@@ -51,9 +51,7 @@ pub fn short(text: impl AsRef<[u8]>) -> String {
 /// Returns the longest prefix of `text` that has at most `max_bytes` bytes.
 #[must_use]
 pub fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
-    // `str::floor_char_boundary` would need Rust 1.91.
-    let mut chunks = text.as_bytes()[..max_bytes.min(text.len())].utf8_chunks();
-    chunks.next().map_or("", |chunk| chunk.valid())
+    &text[..text.floor_char_boundary(max_bytes)]
 }
 
 /// Escapes untrusted text like [`excerpt`], but keeps newlines and does not truncate.
