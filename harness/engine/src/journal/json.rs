@@ -2,6 +2,8 @@
 //!
 //! A run writes millions of records, so their fields are formatted by hand instead of with serde.
 
+use std::fmt::NumBuffer;
+
 use serde::Serialize;
 
 /// Appends text that is already JSON, or part of it.
@@ -10,7 +12,7 @@ pub(super) fn write_raw(out: &mut Vec<u8>, text: &str) {
 }
 
 pub(super) fn write_u64(out: &mut Vec<u8>, number: u64) {
-    write_raw(out, itoa::Buffer::new().format(number));
+    write_raw(out, number.format_into(&mut NumBuffer::new()));
 }
 
 /// Appends a string that is known to need no escapes, such as a node id.

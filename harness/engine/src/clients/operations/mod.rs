@@ -18,6 +18,7 @@ mod replies;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::NumBuffer;
 use std::time::Duration;
 
 use swelkie_checkers::excuses::CircumstanceKind;
@@ -351,7 +352,7 @@ impl Operations {
     /// Sends a request from the client of `slot` to its node.
     fn send_request(&mut self, slot: usize, request: &Body, cx: &mut Context) {
         let msg_id = self.slots.next_msg_id(slot);
-        let body = request.with_field("msg_id", itoa::Buffer::new().format(msg_id));
+        let body = request.with_field("msg_id", msg_id.format_into(&mut NumBuffer::new()));
         self.send(slot, body, cx);
     }
 
