@@ -178,6 +178,24 @@ fn baselines_still_judge_a_node() {
 }
 
 #[test]
+fn saved_baselines_still_judge_a_node() {
+    let mut projects = projects();
+    projects.retain(|project| project.path("saved.json").exists());
+    assert!(!projects.is_empty());
+
+    for project in projects {
+        let command = "suite spread.toml --no-store --baseline saved.json";
+        let unchanged = project.run(command);
+        assert_eq!(unchanged.status, 0, "{unchanged}");
+
+        for node in ["flood-retry:retry=20ms", "hub-acked:down=500ms"] {
+            let worse = project.run(&format!("{command} --builtin {node}"));
+            assert_eq!(worse.status, 1, "{worse}");
+        }
+    }
+}
+
+#[test]
 fn replay_is_identical_or_names_the_rule_that_has_changed() {
     let mut explained = 0;
     for project in projects() {
@@ -207,7 +225,8 @@ fn run_with_a_limit_on_the_recovery_opens_with_a_range_and_a_changed_rule() {
     let mut checked = 0;
     for project in projects() {
         for (name, stored) in runs(&project) {
-            if stored["spec"]["assert"] != json!(["time.recovery < 5s"]) {
+            let has_ranges = !stored["metrics_version"].is_null();
+            if has_ranges || stored["spec"]["assert"] != json!(["time.recovery < 5s"]) {
                 continue;
             }
             let report = Archive::open(&project.path("store").join(&name))
