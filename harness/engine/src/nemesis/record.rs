@@ -162,7 +162,10 @@ impl FaultRecord {
     /// up, if it did.
     #[must_use]
     pub fn took_down(&self, node: &str) -> Option<Time> {
-        if self.scope.terminates(node) && !self.spared(node) {
+        let was_already_down = self.notes.iter().any(|note| {
+            note.spares(node) || matches!(note, FaultNote::Prolonged { node: on } if on == node)
+        });
+        if self.scope.terminates(node) && !was_already_down {
             self.start
         } else {
             self.made_give_up(node)
@@ -221,6 +224,11 @@ pub enum FaultNote {
         node: String,
         /// The state that the target was in.
         reason: NoEffectReason,
+    },
+    /// A process fault found a target already down or paused, and kept it in that state for longer.
+    Prolonged {
+        /// The name of the target.
+        node: String,
     },
     /// A power failure undid an unsynced change, or writes vanished after their sync had failed.
     Undone {
@@ -331,6 +339,9 @@ impl fmt::Display for FaultNote {
                 Answer::Unknown => write!(f, "outcome unknown on {node}: {detail}"),
             },
             FaultNote::NoEffect { node, reason } => write!(f, "no effect on {node}: {reason}"),
+            FaultNote::Prolonged { node } => {
+                write!(f, "kept {node} from running for longer")
+            }
             FaultNote::Undone { node, change } => write!(f, "on {node}, {change}"),
             FaultNote::MoreUndone { node, count } => {
                 write!(f, "on {node}, {}", more_undone(*count))

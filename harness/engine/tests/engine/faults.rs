@@ -10,6 +10,7 @@ fn node_stays_down_while_any_kill_is_active() {
     let schedule = r#"fault = [
         { kind = "kill", targets = ["n0"], at = "1s", for = "3s" },
         { kind = "kill", targets = ["n0"], at = "2s", for = "4s" },
+        { kind = "kill", targets = ["n0"], at = "2500ms", for = "1s" },
     ]"#;
     let run = run(config(2, schedule), echo);
 
@@ -19,7 +20,23 @@ fn node_stays_down_while_any_kill_is_active() {
         node: "n0".to_owned(),
         reason: NoEffectReason::AlreadyDown,
     };
-    assert_eq!(run.outcome.faults[1].notes, [no_effect]);
+    // The second kill has kept the node down for longer, and the third has not.
+    assert_eq!(run.outcome.faults[1].affected, 1);
+    assert_eq!(run.outcome.faults[1].took_down("n0"), None);
+    assert_eq!(run.outcome.faults[2].notes, [no_effect]);
+}
+
+#[test]
+fn pause_has_an_effect_if_it_outlasts_an_earlier_one() {
+    let schedule = r#"fault = [
+        { kind = "pause", targets = ["n0"], at = "1s", for = "3s" },
+        { kind = "pause", targets = ["n0"], at = "2s", for = "2s" },
+        { kind = "pause", targets = ["n0"], at = "3s", for = "2s" },
+    ]"#;
+    let run = run(config(2, schedule), echo);
+
+    let affected = run.outcome.faults.iter().map(|fault| fault.affected);
+    assert_eq!(Vec::from_iter(affected), [1, 0, 1]);
 }
 
 #[test]

@@ -35,16 +35,9 @@ fn overlapping_kills_keep_node_down() {
     );
     let first = fault(&report, "first");
     let second = fault(&report, "second");
-    assert_eq!(
-        (first.affected, second.affected),
-        (1, 1),
-        "the second fault should affect only n1"
-    );
+    assert_eq!((first.affected, second.affected), (1, 2));
     assert!(first.notes.is_empty(), "{first:?}");
-    assert_eq!(
-        fault_notes(second),
-        ["no effect on n0: it was already down"]
-    );
+    assert_eq!(fault_notes(second), ["kept n0 from running for longer"]);
     assert_eq!(files.metric("nodes.restarts"), 2.0);
 }
 
