@@ -119,19 +119,19 @@ impl<'a> OperationStats<'a> {
 /// toward the latencies.
 #[must_use]
 pub fn metrics(history: &History) -> Metrics {
-    metrics_with(history, |operation| operation.outcome == Outcome::Ok)
+    metrics_with(history, |_, operation| operation.outcome == Outcome::Ok)
 }
 
-/// Computes the `ops.*` metrics. `is_timed` says whether a success or a timeout counts toward the
-/// latencies.
+/// Computes the `ops.*` metrics. `is_timed` gets an operation with its index, and says whether its
+/// success or its timeout counts toward the latencies.
 #[must_use]
-pub fn metrics_with(history: &History, is_timed: impl Fn(&Operation) -> bool) -> Metrics {
+pub fn metrics_with(history: &History, is_timed: impl Fn(usize, &Operation) -> bool) -> Metrics {
     let mut all = OperationStats::default();
     let mut by_function: BTreeMap<&str, OperationStats> = BTreeMap::new();
     let mut follow_ups: BTreeMap<&CauseKind, usize> = BTreeMap::new();
-    for operation in &history.operations {
+    for (index, operation) in history.operations.iter().enumerate() {
         if matches!(operation.phase, Phase::Main | Phase::Final) {
-            let is_timed = is_timed(operation);
+            let is_timed = is_timed(index, operation);
             all.add(operation, is_timed);
             by_function
                 .entry(operation.f)

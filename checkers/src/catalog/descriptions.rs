@@ -59,9 +59,7 @@ pub const TIME_TO_ALL: Description = time("*.propagation.time-to-all.*")
     .source(Source::Paths)
     .label("time to all nodes");
 /// The time from a request to its reply.
-pub const TIME_TO_REPLY: Description = time("ops.latency.*")
-    .source(Source::Replies)
-    .label("time to reply");
+pub const TIME_TO_REPLY: Description = reply("ops.latency.*").label("time to reply");
 /// The longest time that the nodes took to catch up after a fault, or after the last operation.
 pub const RECOVERY_TIME: Description = time("time.recovery").source(Source::Reads).since(1);
 /// The time from the end of all faults until an operation succeeded.
@@ -71,7 +69,7 @@ pub const FIRST_SUCCESS: Description = time("time.first-success").source(Source:
 const DESCRIPTIONS: &[Description] = &[
     // Operations.
     TIME_TO_REPLY,
-    time("ops.*.latency.*").source(Source::Replies),
+    reply("ops.*.latency.*"),
     new("ops.rate", MetricKind::Number),
     new("availability", MetricKind::Share)
         .better(Direction::Higher)
@@ -128,6 +126,10 @@ const fn new(pattern: &'static str, kind: MetricKind) -> Description {
 
 const fn time(pattern: &'static str) -> Description {
     new(pattern, MetricKind::Duration).better(Direction::Lower)
+}
+
+const fn reply(pattern: &'static str) -> Description {
+    time(pattern).source(Source::Replies).since(2)
 }
 
 const fn cost(pattern: &'static str, kind: MetricKind) -> Description {

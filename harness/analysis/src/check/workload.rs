@@ -60,7 +60,9 @@ pub(super) fn check(
         verdict.add_anomaly(Validity::Invalid, stall);
     }
 
-    let statistics = stats::metrics_with(&run.history, |each| blame.is_own_doing(each));
+    let statistics = stats::metrics_with(&run.history, |index, operation| {
+        !blame.was_out_of_reach(index, operation)
+    });
     verdict.metrics.0.extend(statistics.0);
     WorkloadCheck { verdict, own_count }
 }

@@ -70,12 +70,17 @@ fn request_that_times_out_took_as_long_as_the_client_waited() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn loss_that_drops_nothing_excuses_no_timeout() {
-    let arguments = ["--out", "2", "2.2", "--silent"];
-    let run = limited("echo", "stalling.py", &arguments, "ops.latency.max < 500ms")
-        .nodes(1)
-        .schedule("network = { loss = '10%' }");
-    assert_eq!(run.report().validity, Validity::Invalid);
+fn fault_elsewhere_excuses_no_timeout() {
+    let arguments = ["--out", "2", "4", "--silent"];
+    for schedule in [
+        "network = { loss = '10%' }",
+        "fault = [{ kind = 'pause', targets = 'n0' }]",
+    ] {
+        let run = limited("echo", "stalling.py", &arguments, "ops.latency.max < 500ms");
+        let report = run.schedule(schedule).report();
+        assert_eq!(report.validity, Validity::Invalid, "{schedule}");
+        assert!(report.anomalies.iter().any(|each| each.metric.is_some()));
+    }
 }
 
 #[test]

@@ -123,12 +123,12 @@ fn rare_polls_are_no_lag() {
 }
 
 #[test]
-fn timeouts_and_waits_that_partitions_cause_do_not_count_against_raft() {
+fn raft_that_keeps_clients_waiting_in_a_partition_misses_a_limit_on_the_latency() {
     let keys = "workload = 'lin-kv'\nbuiltin = 'raft'\nnemesis = 'partition'\ntime-limit = 20\n\
                 rate = 50";
-    let report = simulate(keys, "ops.latency.max < 4s");
+    let report = simulate(keys, "ops.latency.max < 500ms");
     assert!(report.metrics.count_of("ops.fail.timeout") > 0);
-    assert_eq!(report.validity, Validity::Valid);
+    assert_eq!(report.validity, Validity::Invalid);
 
     let report = simulate(keys, "time.first-success < 500ms");
     assert_ne!(report.validity, Validity::Invalid);
@@ -144,6 +144,23 @@ fn wait_for_a_paused_node_is_no_latency() {
         report.metrics.get("ops.ok"),
         report.metrics.get("ops.count")
     );
+}
+
+#[test]
+fn request_that_cannot_reach_its_node_is_no_latency() {
+    for faults in [
+        "{ kind = 'pause', targets = 'n0', at = '1s', for = '1s' }, \
+         { kind = 'pause', targets = 'n0', at = '1500ms', for = '12s' }",
+        "{ kind = 'loss', probability = '50%', from = 'clients' }",
+    ] {
+        let keys = format!(
+            "workload = 'echo'\nbuiltin = 'echo'\nrate = 20\ntime-limit = 15\n\
+             faults.fault = [{faults}]"
+        );
+        let report = simulate(&keys, "ops.latency.max < 500ms");
+        assert!(report.metrics.get("ops.ok") != report.metrics.get("ops.count"));
+        assert_eq!(report.validity, Validity::Valid, "{faults}");
+    }
 }
 
 #[test]
