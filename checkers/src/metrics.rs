@@ -56,7 +56,7 @@ impl Metric {
     #[must_use]
     #[doc(hidden)]
     pub fn with_number(range: TimeRange, number: Nanos) -> Metric {
-        if range.at_most == Some(range.at_least) {
+        if range.is_exact() {
             return Metric::Duration(range.at_least);
         }
         Metric::Range { range, number }

@@ -37,6 +37,12 @@ impl TimeRange {
         TimeRange::new(time, time)
     }
 
+    /// Returns `true` if both ends are the same.
+    #[must_use]
+    pub fn is_exact(self) -> bool {
+        self.at_most == Some(self.at_least)
+    }
+
     /// Returns the upper end, or [`Nanos::MAX`] if there is none.
     #[must_use]
     pub fn upper(self) -> Nanos {

@@ -1,5 +1,5 @@
 //! User-defined conditions on metrics, such as `net.servers.msgs-per-op < 20`,
-//! `broadcast.stable-latency.p99 < 600ms` or `availability >= 99.9%`.
+//! `ops.latency.p99 < 600ms` or `availability >= 99.9%`.
 //!
 //! An assertion is checked twice. Before the run, [`Assertion::verify`] uses the [`MetricCatalog`]
 //! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
@@ -57,7 +57,7 @@ pub struct AssertionError {
 }
 
 const EXPECTED: &str = "expected a metric, one of < <= > >= == != and a value, such as \
-                        `broadcast.stable-latency.p99 < 600ms`";
+                        `ops.latency.p99 < 600ms`";
 
 /// The cause of an [`AssertionError`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

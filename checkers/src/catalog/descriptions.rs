@@ -40,6 +40,8 @@ pub enum Direction {
 pub enum Source {
     /// What the clients' reads returned, including those of the recovery.
     Reads,
+    /// The deliveries of values or, if those are not known, the reads.
+    Arrivals,
     /// The paths that values took through the recorded messages.
     Paths,
     /// The messages that the nodes sent until the end of the recovery.
@@ -51,12 +53,10 @@ pub enum Source {
 }
 
 /// The time for which reads still lacked a value after it was known to have been added.
-pub const STABLE_LATENCY: Description = time("*.stable-latency.*")
-    .source(Source::Reads)
-    .label("stable latency");
-/// The time that a value took to be delivered to all nodes.
+pub const STABLE_LATENCY: Description = stable("*.stable-latency.*").label("stable latency");
+/// The time from a client's request until all nodes had its value.
 pub const TIME_TO_ALL: Description = time("*.propagation.time-to-all.*")
-    .source(Source::Paths)
+    .source(Source::Arrivals)
     .label("time to all nodes");
 /// The time from a request to its reply.
 pub const TIME_TO_REPLY: Description = reply("ops.latency.*").label("time to reply");
@@ -89,13 +89,14 @@ const DESCRIPTIONS: &[Description] = &[
     part("net.dropped.*"),
     // The spread of values. The longer names are those of one priority.
     STABLE_LATENCY,
-    time("*.stable-latency.*.*").source(Source::Reads),
-    time("*.arrived-latency.**").source(Source::Reads),
+    stable("*.stable-latency.*.*"),
+    stable("*.arrived-latency.**"),
     time("*.lost-latency.*").source(Source::Reads),
     time("*.read-gap"),
     new("*.lost-count", MetricKind::Count).since(1),
     TIME_TO_ALL,
-    time("*.propagation.time-to-*.**").source(Source::Paths),
+    time("*.propagation.time-to-*.**").source(Source::Arrivals),
+    new("*.propagation.reached-all", MetricKind::Count).source(Source::Arrivals),
     new("*.propagation.redundant-deliveries", MetricKind::Number).source(Source::Paths),
     new("*.propagation.**", MetricKind::Count).source(Source::Paths),
     // Other workloads.
@@ -130,6 +131,14 @@ const fn time(pattern: &'static str) -> Description {
 
 const fn reply(pattern: &'static str) -> Description {
     time(pattern).source(Source::Replies).since(2)
+}
+
+/// Describes a stable latency. It has no better direction, because it starts at the acknowledgment,
+/// so a node can lower it by replying later.
+const fn stable(pattern: &'static str) -> Description {
+    new(pattern, MetricKind::Duration)
+        .source(Source::Reads)
+        .since(2)
 }
 
 const fn cost(pattern: &'static str, kind: MetricKind) -> Description {
@@ -201,6 +210,14 @@ pub fn describe(name: &str) -> &'static Description {
 #[must_use]
 pub fn label(name: &str) -> Option<String> {
     describe(name).label_of(last_segment(name))
+}
+
+/// Returns the name of the time to all nodes with the same workload, class and statistic as the
+/// stable latency called `name`. Returns `None` for any other metric.
+#[must_use]
+pub fn as_time_to_all(name: &str) -> Option<String> {
+    let (workload, statistic) = name.split_once(".stable-latency.")?;
+    Some(format!("{workload}.propagation.time-to-all.{statistic}"))
 }
 
 /// Returns `true` if the metric called `name` is one of those that are most often used in limits:

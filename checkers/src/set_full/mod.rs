@@ -41,7 +41,7 @@
 //! give the stable latencies of only the other values.
 //!
 //! Latencies are observed through reads, so rare reads make them look too low, and without any
-//! reads they are 0. The metric `read-gap` gives the precision of the reads, and
+//! reads they are 0. The metric `read-gap` says how often the clients read, and
 //! [`bound_latencies`] adds an upper end to the stable latencies.
 
 mod read_gap;
@@ -110,17 +110,13 @@ pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
 /// Turns each statistic of the stable latencies in `verdict` into a range, whose lower end and
 /// number are Maelstrom's figure.
 ///
-/// `gap` is the shortest latency that the reads would have noticed. `last_doubt` returns the latest
-/// time at which a read might have lacked a value, if there had been one that got an answer. For
-/// both, [`Nanos::MAX`] stands for no bound.
-pub fn bound_latencies(verdict: &mut Verdict, gap: Nanos, last_doubt: impl Fn(ValueId) -> Nanos) {
+/// `last_doubt` returns the latest time at which a read might have lacked a value, or
+/// [`Nanos::MAX`] if there is no such bound.
+pub fn bound_latencies(verdict: &mut Verdict, last_doubt: impl Fn(ValueId) -> Nanos) {
     for (name, sample) in std::mem::take(&mut verdict.stable_latencies) {
         let upper_end = |latency: &Latency| match last_doubt(latency.value) {
             Nanos::MAX => Nanos::MAX,
-            time => time
-                .saturating_sub(latency.known)
-                .max(latency.nanos)
-                .max(gap),
+            time => time.saturating_sub(latency.known).max(latency.nanos),
         };
         let mut upper_ends: Vec<Nanos> = sample.iter().map(upper_end).collect();
         upper_ends.sort_unstable();

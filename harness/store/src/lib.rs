@@ -21,7 +21,7 @@ mod exit_status;
 pub mod import;
 pub mod journal;
 mod layout;
-pub mod migration;
+mod migration;
 mod offset_mistake;
 pub mod output;
 pub mod paths;

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::catalog::{METRICS_VERSION, Source, describe};
+use swelkie_checkers::catalog::METRICS_VERSION;
 use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::set::{ACKNOWLEDGED_LOST, Whereabouts};
-use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, TimeRange, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, Metrics, TimeRange, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::Priority;
@@ -90,7 +90,7 @@ pub struct Report {
     pub excused: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
     pub causes: Vec<Cause>,
-    /// The message fields that the `propagation` metrics are based on, or `None` if the journal
+    /// The message fields that the paths of values are based on, or `None` if the journal
     /// was not analyzed or there is a `route_doubt`.
     #[doc(hidden)]
     pub propagation: Option<ValueSource>,
@@ -188,27 +188,13 @@ pub struct ValueSource {
     /// `true` if the inference may have mistaken a field for a carrier of values, or missed one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ambiguous: bool,
-    /// `true` if the reads have corrected a time. The analysis can otherwise be repeated without
-    /// them.
+    /// `true` if the reads have changed which delivery counts. The analysis can otherwise be repeated
+    /// without them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub corrected: bool,
     /// `true` if values may have arrived earlier, in a field that no read has shown to deliver them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upper_bounds: bool,
-}
-
-impl ValueSource {
-    /// Turns the times that were taken from these fields into ranges, if they are only upper bounds.
-    pub fn mark_upper_bounds(&self, metrics: &mut Metrics) {
-        for (name, metric) in &mut metrics.0 {
-            if let Metric::Duration(time) = *metric
-                && self.upper_bounds
-                && describe(name).source == Source::Paths
-            {
-                *metric = Metric::within(TimeRange::new(0, time));
-            }
-        }
-    }
 }
 
 /// A place in which messages can hold values. Message types and key paths are numbered in the order
@@ -547,15 +533,6 @@ pub struct RunInfo {
 }
 
 impl Report {
-    /// Returns `true` if Swelkie could tell which messages between nodes carried each of the values
-    /// that clients added.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn has_followed_values(&self) -> bool {
-        let name = format!("{}.propagation.reached-all", self.spec.workload());
-        self.metrics.get(&name).is_some()
-    }
-
     /// Names the nodes that a value has to reach, such as `all nodes`.
     #[must_use]
     #[doc(hidden)]
@@ -569,10 +546,8 @@ impl Report {
         }
     }
 
-    /// Returns a `quantile`, such as `p50`, of the time until messages had carried a value to all
-    /// nodes. If `priority` is set, only values with that priority count. Returns `None` if no such
-    /// value reached all nodes, or if the values [could not be
-    /// followed](Report::has_followed_values).
+    /// Returns a `quantile`, such as `p50`, of the time until all nodes had a value. If `priority` is
+    /// set, only values with that priority count. Returns `None` if no such value reached all nodes.
     #[must_use]
     #[doc(hidden)]
     pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<TimeRange> {

@@ -4,14 +4,14 @@ use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::catalog::{self, FIRST_SUCCESS, RECOVERY_TIME, Source, TIME_TO_ALL};
-use swelkie_checkers::set_full::read_gap;
 use swelkie_checkers::{Anomaly, History, Metric, StaleRead, TimeRange, Validity, Verdict};
 use swelkie_engine::{FinishedRun, RecoveryKind};
 use swelkie_protocol::text::short;
 use swelkie_store::MESSAGES_PER_OPERATION;
 
-use super::times::{Blur, Times};
+use super::times::{Blur, TimeToAll, Times};
 use super::{JournalAnalysis, Requirements, circumstances};
+use crate::propagation::Propagation;
 
 /// Evaluates `assertion` on the metrics of `found`.
 ///
@@ -31,7 +31,7 @@ pub(super) fn check(
     };
     anomaly.scope.period = circumstances::until(run, run.milestones.end);
     if validity == Validity::Unknown {
-        if let Some(advice) = advise(run, requirements, assertion, found, times) {
+        for advice in advise(run, requirements, assertion, found, times) {
             let _ = write!(anomaly.text, "\nhelp: {advice}");
         }
         return Err((validity, anomaly));
@@ -58,13 +58,14 @@ pub(super) fn check(
         sentences.push(describe_stale_read(history, stale));
         sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));
     } else if *assertion.metric() == TIME_TO_ALL
-        && let Some(Metric::Duration(time)) = found.metrics.get(assertion.name())
-        && let Some(value) =
-            propagation.and_then(|paths| paths.value_that_took(time, &found.whereabouts))
+        && let Some(time) = found.metrics.get(assertion.name()).and_then(Metric::range)
+        && let Some(example) = times
+            .values
+            .iter()
+            .find(|each| each.time.at_least == time.at_least)
     {
-        let value = history.values.text(value);
-        anomaly.value = Some(value.to_owned());
-        sentences.push(format!("Value {} took that long", short(value)));
+        anomaly.value = Some(history.values.text(example.value).to_owned());
+        sentences.extend(describe_slow_value(history, example, propagation));
     } else if *assertion.metric() == RECOVERY_TIME
         && let Some(recovery) = found.metrics.get(assertion.name()).and_then(Metric::range)
     {
@@ -78,9 +79,34 @@ pub(super) fn check(
     Err((validity, anomaly))
 }
 
+/// Returns the ways to decide an `assertion` that the run has left undecided.
+fn advise(
+    run: &FinishedRun,
+    requirements: &Requirements,
+    assertion: &Assertion,
+    found: &Verdict,
+    times: &Times,
+) -> Vec<String> {
+    let narrowing = narrow(run, requirements, assertion, found, times).map(str::to_owned);
+    let Some(name) = catalog::as_time_to_all(assertion.name()) else {
+        return Vec::from_iter(narrowing);
+    };
+
+    let mut advice = match found.metrics.get(&name) {
+        Some(time @ Metric::Duration(_)) => {
+            vec![format!("limit {name} instead, which is exactly {time}")]
+        }
+        _ => Vec::from_iter(narrowing),
+    };
+    if !advice.is_empty() && !requirements.has_maelstrom_timing {
+        advice.push("to measure as Maelstrom does, pass --maelstrom-timing".to_owned());
+    }
+    advice
+}
+
 /// Says what would narrow the range that left `assertion` undecided. Returns `None` if the metric
 /// has no range, and the run could not have measured it either.
-fn advise(
+fn narrow(
     run: &FinishedRun,
     requirements: &Requirements,
     assertion: &Assertion,
@@ -102,29 +128,29 @@ fn advise(
         _ => return None,
     };
 
-    let gap = read_gap(run.workload.name(), &found.metrics);
     let blur = match metric.source {
         Source::Replies => {
             return Some("some requests timed out; to wait for their replies, raise --rpc-timeout");
         }
-        Source::Paths => {
-            return Some(
-                "too few reads show which messages deliver the values; raise --rate or --latency",
-            );
-        }
         _ if *metric == FIRST_SUCCESS => Blur::AfterLoad,
-        Source::Reads if requirements.has_node_without_client => {
+        Source::Reads | Source::Arrivals if requirements.has_node_without_client => {
             return Some("some nodes have no client; to give each one, raise --concurrency to 1n");
         }
         _ if *metric == RECOVERY_TIME => times.recovery_blur,
-        Source::Reads if gap.is_some_and(|gap| range.upper() > gap) => times.latency_blur,
-        Source::Reads | Source::Traffic | Source::Other => Blur::RareReads,
+        Source::Reads | Source::Arrivals => {
+            // Go by the value that is closest to the upper end, because the reason differs between
+            // a typical value and the slowest one.
+            let values = times.values.iter();
+            let closest = values.min_by_key(|each| each.time.upper().abs_diff(range.upper()));
+            closest.map_or(Blur::RareReads, |value| value.blur)
+        }
+        Source::Paths | Source::Traffic | Source::Other => Blur::RareReads,
     };
     Some(match blur {
         Blur::RareReads => "the clients' requests were too rare to tell; raise --rate",
         Blur::AfterLoad => advise_on_recovery(run),
         Blur::Unanswered => {
-            "a node answered reads late or not at all, and may have lacked values in that time"
+            "a node refused reads or let them time out, and may have lacked values in that time"
         }
     })
 }
@@ -147,6 +173,8 @@ fn advise_on_recovery(run: &FinishedRun) -> &'static str {
     } else if run.recovery_kind == RecoveryKind::Fixed && run.rounds > 0 {
         "the clients do not read during a fixed recovery; check this limit with \
          --recovery-frequent, and with neither a limit on messages nor --recovery-fixed"
+    } else if run.recovery_kind == RecoveryKind::Default {
+        "the clients read only rarely after the time limit; pass --recovery-frequent"
     } else if has_paused {
         "the clients stopped reading before the nodes had caught up; raise --recovery"
     } else if has_waited {
@@ -164,6 +192,29 @@ fn describe_recovery(run: &FinishedRun, recovery: TimeRange, times: &Times) -> O
     Some(format!(
         "The nodes took that long to catch up after {name} ended"
     ))
+}
+
+/// Describes the value behind a time to all nodes. The sentences come right after the measured time.
+fn describe_slow_value(
+    history: &History,
+    example: &TimeToAll,
+    propagation: Option<&Propagation>,
+) -> Vec<String> {
+    let TimeToAll {
+        value,
+        time,
+        slowest,
+        ..
+    } = *example;
+    let text = short(history.values.text(value));
+    if !time.is_exact() {
+        return vec![format!("Value {text} took {time}")];
+    }
+
+    let node = &history.nodes[slowest].name;
+    let mut sentences = vec![format!("Value {text} took that long to reach {node}")];
+    sentences.extend(propagation.and_then(|paths| paths.describe_route(value, slowest)));
+    sentences
 }
 
 /// Describes the stale read behind a stable latency, which is the time until every read returns a

@@ -105,7 +105,6 @@ impl Observations {
             if let Some(propagation) = propagation {
                 propagation.set_metrics(
                     &found.whereabouts,
-                    run.workload.audiences(),
                     run.workload.name(),
                     &mut found.metrics,
                 );

@@ -1,10 +1,9 @@
-//! First arrivals of values at nodes, and the propagation metrics derived from them.
+//! The first delivery of each value to each node, and the metrics of the paths that lead there.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
-use swelkie_checkers::set::{Audiences, Presence, Whereabouts};
+use swelkie_checkers::set::{Presence, Whereabouts};
 use swelkie_checkers::{Metric, Metrics, Nanos, ValueId};
 use swelkie_store::report::RouteDoubt;
 
@@ -24,7 +23,7 @@ const MAX_ON_DEMAND_SHARE: f64 = 0.1;
 const MAX_DELAYED_SHARE: f64 = 0.05;
 
 /// The time by which a read may overtake a message in a node with several threads.
-const MAX_HANDLING_TIME: Nanos = 10_000_000;
+pub(crate) const MAX_HANDLING_TIME: Nanos = 10_000_000;
 
 /// The delivery of a message to a node or service.
 pub(super) struct Delivery {
@@ -60,66 +59,15 @@ pub(super) struct Arrivals {
     /// For each value, the deliveries from nodes and services to a node that already had it. Empty
     /// if the journal is incomplete.
     redundant: Vec<u32>,
-    /// For each cell whose value reached several incarnations of a node, the first delivery to each.
+    /// The first delivery to each incarnation of a node, for the cells that do not show that alone.
     by_incarnation: FxHashMap<usize, Vec<Nanos>>,
     pub reads: Appearances,
     /// For each endpoint, the times at which its latest read request was sent and delivered.
     latest_reads: Vec<Option<(Nanos, Nanos)>>,
     /// The number of values that were sent to a node while it handled the read that returned them.
     on_demand: u32,
-    /// `true` if a read has changed the time of an arrival.
+    /// `true` if a read has changed which delivery counts.
     pub is_corrected: bool,
-    /// The longest time after its delivery at which a read still lacked a value.
-    longest_delay: Nanos,
-}
-
-/// The samples that the metrics summarize. Times count from the invocation of the add.
-#[derive(Default)]
-struct Samples {
-    time_to_node: Vec<Nanos>,
-    time_to_ninety_percent: Vec<Nanos>,
-    time_to_all: Vec<Nanos>,
-    /// The times of `time_to_all`, by the class of the value, such as `urgent`.
-    time_to_all_by_class: BTreeMap<&'static str, Vec<Nanos>>,
-    hops: Vec<u64>,
-    /// The number of values that reached any node, and their redundant deliveries.
-    delivered: u64,
-    redundant: u64,
-}
-
-impl Samples {
-    /// Adds a value with the `times` that it took to reach some of `node_count` nodes, unless it
-    /// reached none. Reorders `times`.
-    fn add_value(
-        &mut self,
-        times: &mut [Nanos],
-        node_count: usize,
-        class: Option<&'static str>,
-        redundant: u32,
-    ) {
-        let Some(&slowest) = times.iter().max() else {
-            return;
-        };
-        self.delivered += 1;
-        self.redundant += u64::from(redundant);
-        self.time_to_node.extend_from_slice(times);
-
-        // The value has reached 90% of the nodes once it has arrived at `rank` of them.
-        let rank = (node_count * 9).div_ceil(10);
-        if times.len() >= rank {
-            let (_, &mut time, _) = times.select_nth_unstable(rank - 1);
-            self.time_to_ninety_percent.push(time);
-        }
-        if times.len() == node_count {
-            self.time_to_all.push(slowest);
-            if let Some(class) = class {
-                self.time_to_all_by_class
-                    .entry(class)
-                    .or_default()
-                    .push(slowest);
-            }
-        }
-    }
 }
 
 impl Arrivals {
@@ -136,7 +84,6 @@ impl Arrivals {
             latest_reads: vec![None; endpoints.names.len()],
             on_demand: 0,
             is_corrected: false,
-            longest_delay: 0,
         }
     }
 
@@ -156,7 +103,17 @@ impl Arrivals {
         let cell = self.cell(value, dest);
         let read = self.reads.get(value, dest);
         if let Some(earlier) = self.first_arrival(value, dest) {
-            if earlier < started {
+            let brings_it_back = read.is_some_and(|read| {
+                // A read that has merely overtaken the earlier delivery does not show a loss.
+                let tolerance = if earlier < started {
+                    0
+                } else {
+                    MAX_HANDLING_TIME
+                };
+                earlier + tolerance < read.lacked
+                    && (read.lacked..=read.returned).contains(&delivery.delivered)
+            });
+            if earlier < started || brings_it_back {
                 let times = self
                     .by_incarnation
                     .entry(cell)
@@ -166,21 +123,12 @@ impl Arrivals {
                 }
             }
 
-            let brings_it_back = read.is_some_and(|read| {
-                earlier < read.lacked && (read.lacked..=read.returned).contains(&delivery.delivered)
-            });
             if !brings_it_back {
                 let is_between_nodes = delivery.src.is_some() && dest < self.nodes;
                 self.redundant[value as usize] += u32::from(is_between_nodes);
                 return false;
             }
             self.is_corrected = true;
-            // A restart in between would explain why the value was missing.
-            if let Some(read) = read
-                && earlier >= started
-            {
-                self.longest_delay = self.longest_delay.max(read.lacked - earlier);
-            }
         }
 
         // Compare with the delivery of the read request, which a pause or a latency can hold up.
@@ -202,7 +150,7 @@ impl Arrivals {
     }
 
     /// Compares all arrivals with the reads, and returns the reason not to trust them, if any.
-    pub(super) fn audit(&mut self, added: &AddedValues) -> Option<RouteDoubt> {
+    pub(super) fn audit(&self, added: &AddedValues) -> Option<RouteDoubt> {
         let mut total = 0.0;
         let mut delayed = 0.0;
         for value in 0..added.id_bound() as ValueId {
@@ -216,17 +164,13 @@ impl Arrivals {
                     _ if read.returned < add.invoked => continue,
                     None => return Some(RouteDoubt::Unreadable),
                     Some(time) if time > read.returned => return Some(RouteDoubt::Unreadable),
-                    Some(time) if time < read.lacked => {
-                        delayed += 1.0;
-                        self.longest_delay = self.longest_delay.max(read.lacked - time);
-                    }
+                    Some(time) if time < read.lacked => delayed += 1.0,
                     Some(_) => {}
                 }
                 total += 1.0;
             }
         }
 
-        self.is_corrected |= delayed > 0.0;
         if f64::from(self.on_demand) > MAX_ON_DEMAND_SHARE * total {
             Some(RouteDoubt::OnDemand)
         } else if delayed > MAX_DELAYED_SHARE * total {
@@ -234,21 +178,6 @@ impl Arrivals {
         } else {
             None
         }
-    }
-
-    /// Returns the time from which `node` had `value`, if the checker found it present there. That
-    /// time never precedes a read that lacked the value.
-    pub(super) fn held_since(
-        &self,
-        value: ValueId,
-        node: usize,
-        whereabouts: &Whereabouts,
-    ) -> Option<Nanos> {
-        if whereabouts.get(value, node) != Presence::Present {
-            return None;
-        }
-        let lacked = self.reads.get(value, node).map_or(0, |read| read.lacked);
-        Some(self.first_arrival(value, node)?.max(lacked))
     }
 
     /// Discards the redundant-delivery counts, for when the journal omits some deliveries.
@@ -261,20 +190,23 @@ impl Arrivals {
         (self.cells[self.cell(value, endpoint)] >> HOP_BITS).checked_sub(1)
     }
 
-    /// Returns the first delivery of `value` to each incarnation of `node` that got it, in order.
-    pub(super) fn deliveries(&self, value: ValueId, node: usize) -> impl Iterator<Item = Nanos> {
-        let several = self.by_incarnation.get(&self.cell(value, node));
-        let only = match several {
-            Some(_) => None,
-            None => self.first_arrival(value, node),
-        };
-        several.into_iter().flatten().copied().chain(only)
+    /// See [`Propagation::delivery`](super::Propagation::delivery).
+    pub(super) fn delivery(&self, value: ValueId, node: usize, since: Nanos) -> Option<Nanos> {
+        let is_later = |&time: &Nanos| since == 0 || time > since;
+        match self.by_incarnation.get(&self.cell(value, node)) {
+            Some(times) => times.iter().copied().find(is_later),
+            None => self.first_arrival(value, node).filter(is_later),
+        }
     }
 
-    /// Returns `false` if the journal omits the deliveries of values that had arrived before, or if a
-    /// read has shown that a node does not serve a value as soon as it is delivered.
-    pub(super) fn has_reliable_deliveries(&self) -> bool {
-        !self.redundant.is_empty() && self.longest_delay <= MAX_HANDLING_TIME
+    /// Returns `true` if the matrix has no values.
+    pub(super) fn is_empty(&self) -> bool {
+        self.cells.is_empty()
+    }
+
+    /// Returns `false` if the journal omits the deliveries of values that had arrived before.
+    pub(super) fn has_redundant_deliveries(&self) -> bool {
+        !self.redundant.is_empty()
     }
 
     /// Returns the latest of all first arrivals.
@@ -292,74 +224,47 @@ impl Arrivals {
         Duration::from_micros(self.in_flight_micros[self.cell(value, endpoint)].into())
     }
 
-    /// Sets the `<workload>.propagation.*` metrics.
+    /// See [`Propagation::set_metrics`](super::Propagation::set_metrics).
     pub(super) fn set_metrics(
         &self,
         whereabouts: &Whereabouts,
         added: &AddedValues,
-        audiences: Option<&Audiences>,
         workload: &str,
         metrics: &mut Metrics,
     ) {
-        let samples = self.samples(whereabouts, added, audiences);
-        let prefix = format!("{workload}.propagation");
-        metrics.count(format!("{prefix}.reached-all"), samples.time_to_all.len());
-        for (name, times) in [
-            ("time-to-node", samples.time_to_node),
-            ("time-to-90%", samples.time_to_ninety_percent),
-            ("time-to-all", samples.time_to_all),
-        ] {
-            metrics.quantiles(&format!("{prefix}.{name}"), times);
+        let mut hops = Vec::new();
+        // The number of values that reached any node, and their redundant deliveries.
+        let mut delivered: u64 = 0;
+        let mut redundant: u64 = 0;
+        for value in 0..added.id_bound() as ValueId {
+            let count_before = hops.len();
+            for node in whereabouts.recipients(value) {
+                if whereabouts.get(value, node) == Presence::Present
+                    && self.first_arrival(value, node).is_some()
+                {
+                    hops.push(self.hops(value, node));
+                }
+            }
+            if hops.len() > count_before {
+                delivered += 1;
+                redundant += u64::from(self.redundant.get(value as usize).copied().unwrap_or(0));
+            }
         }
-        for (class, times) in samples.time_to_all_by_class {
-            metrics.quantiles(&format!("{prefix}.time-to-all.{class}"), times);
-        }
-        if samples.delivered == 0 {
+        if delivered == 0 {
             return;
         }
 
-        if !self.redundant.is_empty() {
-            let mean = Metric::Number(samples.redundant as f64 / samples.delivered as f64);
+        let prefix = format!("{workload}.propagation");
+        if self.has_redundant_deliveries() {
+            let mean = Metric::Number(redundant as f64 / delivered as f64);
             metrics.set(format!("{prefix}.redundant-deliveries"), mean);
         }
 
         // At least one value was delivered, so `hops` is not empty.
-        let mut hops = samples.hops;
         hops.sort_unstable();
         let median = hops[hops.len().div_ceil(2) - 1];
         let max = hops[hops.len() - 1];
         metrics.set(format!("{prefix}.hops.p50"), Metric::Count(median));
         metrics.set(format!("{prefix}.hops.max"), Metric::Count(max));
-    }
-
-    /// Collects the arrivals of the values that the checker found present.
-    fn samples(
-        &self,
-        whereabouts: &Whereabouts,
-        added: &AddedValues,
-        audiences: Option<&Audiences>,
-    ) -> Samples {
-        let mut samples = Samples::default();
-        let mut times = Vec::with_capacity(self.nodes);
-        for value in 0..added.id_bound() as ValueId {
-            let Some(add) = added.add_times(value) else {
-                continue;
-            };
-
-            times.clear();
-            let mut node_count = 0;
-            for node in whereabouts.recipients(value) {
-                node_count += 1;
-                if let Some(time) = self.held_since(value, node, whereabouts) {
-                    times.push(time.saturating_sub(add.invoked));
-                    samples.hops.push(self.hops(value, node));
-                }
-            }
-
-            let redundant = self.redundant.get(value as usize).copied().unwrap_or(0);
-            let class = audiences.and_then(|audiences| audiences.class(value));
-            samples.add_value(&mut times, node_count, class, redundant);
-        }
-        samples
     }
 }

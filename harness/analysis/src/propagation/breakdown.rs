@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::set::Whereabouts;
-use swelkie_checkers::{History, Metrics, Nanos, StaleRead, ValueId};
+use swelkie_checkers::{History, Metrics, StaleRead, ValueId};
 use swelkie_protocol::text::{counted, list};
 
 use super::{INFERRED_CAVEAT, Propagation};
@@ -42,24 +41,26 @@ impl Propagation {
     }
 
     /// Returns a sentence about why the value had not reached the node of a `stale` read.
-    ///
-    /// The sentence gives the waiting time as a share, and not as a duration. The value arrived
-    /// after the read began, so the duration of its path would differ from the reported latency,
-    /// and confuse the reader.
     pub(crate) fn describe_delay(&self, history: &History, stale: &StaleRead) -> Option<String> {
         let read = &history.operations[stale.read];
-        let arrival = self.first_arrival(stale.value, read.node)?;
-        if arrival < read.invoked {
+        if self.first_arrival(stale.value, read.node)? < read.invoked {
             let text = "A message had already delivered it there".to_owned();
             return Some(self.with_caveat(text));
         }
+        self.describe_route(stale.value, read.node)
+    }
 
-        let added = self.added.add_times(stale.value)?.invoked;
+    /// Returns a sentence about the path on which `value` reached `node`.
+    ///
+    /// The sentence gives the waiting time as a share, and not as a duration. The duration of the
+    /// path can differ from the reported latency, which would confuse the reader.
+    pub(crate) fn describe_route(&self, value: ValueId, node: usize) -> Option<String> {
+        let arrival = self.first_arrival(value, node)?;
+        let added = self.added.add_times(value)?.invoked;
         let total = Duration::from_nanos(arrival.saturating_sub(added));
-        let in_flight = self.arrivals.time_in_flight(stale.value, read.node);
-        let waiting = total.saturating_sub(in_flight);
+        let waiting = total.saturating_sub(self.arrivals.time_in_flight(value, node));
 
-        let hops = counted(self.arrivals.hops(stale.value, read.node), "hop", "hops");
+        let hops = counted(self.arrivals.hops(value, node), "hop", "hops");
         let share = percent(waiting.as_secs_f64(), total.as_secs_f64());
         let text = if share > 0.0 {
             format!("It took {hops} to get there, and waited on nodes for {share}% of the time")
@@ -67,16 +68,6 @@ impl Propagation {
             format!("It took {hops} to get there, without waiting on any node")
         };
         Some(self.with_caveat(text))
-    }
-
-    /// Returns a value that took exactly `time` to reach all of its recipients.
-    pub(crate) fn value_that_took(
-        &self,
-        time: Nanos,
-        whereabouts: &Whereabouts,
-    ) -> Option<ValueId> {
-        (0..self.added.id_bound() as ValueId)
-            .find(|&value| self.time_to_all(value, whereabouts) == Some(time))
     }
 
     fn with_caveat(&self, text: String) -> String {

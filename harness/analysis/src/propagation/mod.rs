@@ -1,12 +1,11 @@
 //! Reconstructs how values propagated from the contents of messages.
 //!
-//! A value has reached a node once a message that contains it is delivered there. The
-//! `propagation` metrics use this definition, whereas the checkers' stable latency is based on
-//! reads. The journal is streamed after the run. Memory use is linear in the number of messages in
-//! flight and in values × nodes.
+//! This module finds the messages that delivered each value. When a node *had* the value is decided
+//! in `check::times`, from these deliveries and from the reads. The journal is streamed after the
+//! run. Memory use is linear in the number of messages in flight and in values × nodes.
 //!
 //! ```text
-//!   messages.jsonl ─► bodies ─► values ─┬─► first arrivals ─► metrics
+//!   messages.jsonl ─► bodies ─► values ─┬─► first deliveries ─► hops
 //!                                       └─► traces of selected values ─► Path
 //! ```
 //!
@@ -15,10 +14,10 @@
 //! result is marked as inexact. A message is attributed to its actual sender, regardless of its
 //! `src` field.
 //!
-//! Messages contribute only routes and times. The checker decides which nodes have a value, and the
-//! reads overrule the messages. If a node lost a value and got it again, the metrics count the
-//! later delivery, and a [`Path`] shows one for each incarnation. If the reads do not fit the
-//! messages, the result has a [`RouteDoubt`], and neither metrics nor paths.
+//! The checker decides which nodes have a value, and the reads overrule the messages. If a node lost
+//! a value and got it again, the metrics count the later delivery, and a [`Path`] shows one for each
+//! incarnation. If the reads do not fit the messages, the result has a [`RouteDoubt`], and neither
+//! metrics nor paths.
 
 mod archive;
 mod arrivals;
@@ -29,7 +28,7 @@ mod inference;
 mod manifest;
 mod path;
 mod reader;
-mod reads;
+pub(crate) mod reads;
 #[cfg(test)]
 mod tests;
 mod trace;
@@ -37,11 +36,12 @@ mod values;
 
 use std::io::{self, BufRead};
 
-use swelkie_checkers::set::{Audiences, Whereabouts};
+use swelkie_checkers::set::{Presence, Whereabouts};
 use swelkie_checkers::{Anomaly, AnomalyKind, History, Metrics, Nanos, ValueId, Verdict};
 use swelkie_protocol::NodeId;
 use swelkie_store::report::{RouteDoubt, ValueSource};
 
+pub(crate) use arrivals::MAX_HANDLING_TIME;
 use arrivals::{Arrivals, MessageCounts};
 use endpoints::Endpoints;
 pub(crate) use endpoints::Links;
@@ -155,16 +155,16 @@ impl Propagation {
         self.doubt
     }
 
-    /// Returns the time from the invocation of its add until all recipients had `value`. Returns
-    /// `None` unless the checker found it present on all of them.
+    /// Returns the time from the invocation of its add until messages had delivered `value` to all
+    /// recipients. Returns `None` unless the checker found it present on all of them.
     #[must_use]
-    pub fn time_to_all(&self, value: ValueId, whereabouts: &Whereabouts) -> Option<Nanos> {
-        if self.skipped {
-            return None;
-        }
+    pub fn time_to_deliver(&self, value: ValueId, whereabouts: &Whereabouts) -> Option<Nanos> {
         let mut last = None;
         for node in whereabouts.recipients(value) {
-            last = last.max(Some(self.arrivals.held_since(value, node, whereabouts)?));
+            if whereabouts.get(value, node) != Presence::Present {
+                return None;
+            }
+            last = last.max(Some(self.first_arrival(value, node)?));
         }
         Some(last?.saturating_sub(self.added.add_times(value)?.invoked))
     }
@@ -175,11 +175,8 @@ impl Propagation {
         &self.warnings
     }
 
-    /// Sets the `<prefix>.propagation.*` metrics.
+    /// Sets the metrics of the paths, under `<workload>.propagation`.
     ///
-    /// - `time-to-node`, `time-to-90%` (of the nodes) and `time-to-all` are measured from the
-    ///   invocation of the add. If values have classes, there is also `time-to-all.<class>`.
-    /// - `reached-all` is the number of values that reached every node.
     /// - `redundant-deliveries` is the mean number of deliveries per value to a node that already
     ///   had it.
     /// - `hops` is the length of the path to a node, which is 0 if a client sent the value there.
@@ -188,30 +185,35 @@ impl Propagation {
     pub(crate) fn set_metrics(
         &self,
         whereabouts: &Whereabouts,
-        audiences: Option<&Audiences>,
-        prefix: &str,
+        workload: &str,
         metrics: &mut Metrics,
     ) {
         if !self.skipped {
             self.arrivals
-                .set_metrics(whereabouts, &self.added, audiences, prefix, metrics);
-            self.source.mark_upper_bounds(metrics);
+                .set_metrics(whereabouts, &self.added, workload, metrics);
         }
     }
 
-    /// Returns `true` if [`Propagation::deliveries`] can be relied on.
-    pub(crate) fn has_reliable_deliveries(&self) -> bool {
-        !self.skipped && self.arrivals.has_reliable_deliveries()
+    /// Returns `true` if [`Propagation::delivery`] is available.
+    pub(crate) fn has_deliveries(&self) -> bool {
+        !self.arrivals.is_empty()
     }
 
-    /// Returns `true` if a value may have arrived before its delivery, in a field that was not followed.
-    pub(crate) fn has_upper_bounds(&self) -> bool {
+    /// Returns `true` if no message can have brought a value to a node unnoticed.
+    pub(crate) fn has_all_deliveries(&self) -> bool {
+        self.arrivals.has_redundant_deliveries() && !self.may_have_digests()
+    }
+
+    /// Returns `true` if a value may have arrived before its delivery, in a field that was not
+    /// followed because it may be a digest.
+    pub(crate) fn may_have_digests(&self) -> bool {
         self.source.upper_bounds
     }
 
-    /// Returns the first delivery of `value` to each incarnation of `node` that got it, in order.
-    pub(crate) fn deliveries(&self, value: ValueId, node: usize) -> impl Iterator<Item = Nanos> {
-        self.arrivals.deliveries(value, node)
+    /// Returns the first delivery of `value` to `node` after the node went down at `since`, or the
+    /// first of all if `since` is 0.
+    pub(crate) fn delivery(&self, value: ValueId, node: usize, since: Nanos) -> Option<Nanos> {
+        self.arrivals.delivery(value, node, since)
     }
 
     /// Returns `true` unless [`Path::losses`] was truncated because there were too many drops.

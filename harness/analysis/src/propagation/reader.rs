@@ -80,17 +80,29 @@ pub(super) fn read<'a>(
     let mut reader = PropagationReader::new(query, added, endpoints);
     read_journal(&mut reader, query, open)?;
 
-    let mut doubt = reader.arrivals.audit(&reader.added);
+    let doubt = reader.arrivals.audit(&reader.added);
     if let Some(reason) = reader.reason_to_skip(doubt) {
         return Ok(skipped(query, &reason));
     }
 
-    if let Some(carriers) = &reader.carriers {
-        doubt = doubt.or(carriers.is_undecided.then_some(RouteDoubt::TooFewReads));
-    }
-    Ok(match doubt {
-        Some(doubt) => doubted(query, doubt),
-        None => reader.finish(),
+    let is_undecided = reader
+        .carriers
+        .as_ref()
+        .is_some_and(|each| each.is_undecided);
+    Ok(match (doubt, is_undecided) {
+        (None, false) => reader.finish(),
+        // The deliveries do not show how the values spread, but no node had a value any earlier.
+        (Some(RouteDoubt::Delayed), false) => {
+            let Propagation {
+                source, arrivals, ..
+            } = reader.finish();
+            Propagation {
+                source,
+                arrivals,
+                ..doubted(query, RouteDoubt::Delayed)
+            }
+        }
+        (doubt, _) => doubted(query, doubt.unwrap_or(RouteDoubt::TooFewReads)),
     })
 }
 

@@ -100,7 +100,7 @@ fn overridden_keys() -> Vec<Key> {
     ])),
     mut_arg(Key::Bin.name(), |argument| argument.help("Add this program to the comparison, to run on all nodes (repeatable)")),
     mut_arg(Key::Builtin.name(), |argument| argument.help("Add a built-in node, such as flood or flood-retry:retry=50ms (repeatable; see `swelkie list nodes`)")),
-    mut_arg(Key::Assert.name(), |argument| argument.help("Name the cheapest contender that meets this limit, such as 'broadcast.stable-latency.max < 600ms' (repeatable)")),
+    mut_arg(Key::Assert.name(), |argument| argument.help("Name the cheapest contender that meets this limit, such as 'broadcast.propagation.time-to-all.max < 600ms' (repeatable)")),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
     mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
 )]

@@ -285,8 +285,8 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
         median_time: report
             .time_to_all(None, "p50")
-            .and_then(|time| time.at_most)
-            .map(Duration::from_nanos),
+            .filter(|time| time.is_exact())
+            .map(|time| Duration::from_nanos(time.at_least)),
         is_spreading: !values.is_complete() && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
         wait,

@@ -604,7 +604,7 @@ fn initial_data_may_be_spelled_differently() {
 fn failed_run_yields_neither_a_limit_nor_a_claim_about_latency() {
     let project = Project::new();
     project.save(&format!(
-        "{TEST} --builtin broken-never-gossip --seed 1 --test-count 3"
+        "{TEST} --builtin sample:probability=0.7,among=neighbors --seed 1 --test-count 3"
     ));
 
     let line = format!("{TEST} --builtin flood --baseline base.json");
@@ -616,9 +616,40 @@ fn failed_run_yields_neither_a_limit_nor_a_claim_about_latency() {
 
     let results = project.json(&line);
     let latency = &results["baseline"]["tests"][0]["figures"][3];
-    assert_eq!(latency["metric"], "broadcast.stable-latency.max");
+    assert_eq!(latency["metric"], "broadcast.propagation.time-to-all.max");
     assert!(latency["baseline"].as_f64() > latency["current"].as_f64());
     assert_eq!(latency["trend"], "not-comparable");
+}
+
+/// Returns the trend of `metric` in the `--json` output of a test with a baseline.
+fn trend<'a>(results: &'a Value, metric: &str) -> Option<&'a str> {
+    let figures = results["baseline"]["tests"][0]["figures"].as_array()?;
+    let figure = figures.iter().find(|figure| figure["metric"] == metric)?;
+    figure["trend"].as_str()
+}
+
+#[test]
+fn stable_latency_is_shown_on_request_and_is_never_better() {
+    const STABLE: &str = "broadcast.stable-latency.p50";
+    const TO_ALL: &str = "broadcast.propagation.time-to-all.p50";
+
+    let project = Project::new();
+    for (options, expected) in [
+        ("", None),
+        ("--maelstrom-timing", Some("changed")),
+        (
+            "--assert 'broadcast.stable-latency.p50 < 1m'",
+            Some("changed"),
+        ),
+    ] {
+        let test = format!("{TEST} --seed 1 --test-count 3 {options}");
+        project.save(&format!("{test} --builtin hub:down=900ms"));
+        let results = project.json(&format!(
+            "{test} --builtin hub:down=20ms --baseline base.json"
+        ));
+        assert_eq!(trend(&results, STABLE), expected, "{options}");
+        assert_eq!(trend(&results, TO_ALL), Some("better"), "{options}");
+    }
 }
 
 #[test]

@@ -237,7 +237,7 @@ fn full_journal_keeps_first_arrivals_and_drops() {
     let drops = |journal: &str| journal.matches("\"reason\":\"partition\"").count();
     assert_eq!(drops(&truncated_journal), drops(&full_journal));
     assert!(truncated_journal.contains("\"what\":\"messages\""));
-    // Every metric that can still be computed is unchanged, but only reads now bound the recovery.
+    // Every metric that can still be computed is unchanged.
     let mut missing = Vec::new();
     let mut different = Vec::new();
     for (name, metric) in &full_report.metrics.0 {
@@ -248,10 +248,7 @@ fn full_journal_keeps_first_arrivals_and_drops() {
         }
     }
     assert_eq!(missing, ["broadcast.propagation.redundant-deliveries"]);
-    assert_eq!(different, ["time.recovery"]);
-    let [exact, bounded] =
-        [&full_report, &report].map(|report| report.metrics.get("time.recovery").unwrap().ends());
-    assert!(bounded[0] <= exact[0] && exact[1] <= bounded[1]);
+    assert!(different.is_empty(), "{different:?}");
 }
 
 #[test]

@@ -168,7 +168,19 @@ fn baselines_still_judge_a_node() {
     assert!(!projects.is_empty());
 
     for project in projects {
+        // The stable latency has a different upper end now, so that limit needs a new baseline.
         let command = "suite cost.toml --no-store --baseline baseline.json";
+        let outdated = project.run(command);
+        assert_eq!(outdated.status, 254, "{outdated}");
+        assert!(
+            outdated.stderr.contains("make a new baseline"),
+            "{outdated}"
+        );
+
+        let suite = project.read("cost.toml");
+        let limit = r#""broadcast.stable-latency.max <= baseline + 100ms","#;
+        project.write("cost.toml", &suite.replace(limit, ""));
+        let command = &format!("{command} --recovery-frequent");
         let unchanged = project.run(command);
         assert_eq!(unchanged.status, 0, "{unchanged}");
 
@@ -188,7 +200,7 @@ fn saved_baselines_still_judge_a_node() {
         let unchanged = project.run(command);
         assert_eq!(unchanged.status, 0, "{unchanged}");
 
-        for node in ["flood-retry:retry=20ms", "hub-acked:down=500ms"] {
+        for node in ["flood-retry:retry=20ms", "g-set"] {
             let worse = project.run(&format!("{command} --builtin {node}"));
             assert_eq!(worse.status, 1, "{worse}");
         }

@@ -58,7 +58,7 @@ fn assert_output_changes_nothing(project: &Project, arguments: &str) {
             // The messages can narrow the range of a time that reads measure.
             for (name, time) in &mut found {
                 if let Some(&narrow) = expected.get(name)
-                    && describe(name).source == Source::Reads
+                    && matches!(describe(name).source, Source::Reads | Source::Arrivals)
                     && time.ends()[0] <= narrow.ends()[0]
                     && narrow.ends()[1] <= time.ends()[1]
                 {

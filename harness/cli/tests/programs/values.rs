@@ -70,15 +70,20 @@ fn audit(run: Run, faults: &[&str]) -> Report {
     // A value has reached its recipients after the last read that lacks it, and by the time that
     // each of them has returned it for good.
     let mut times = Vec::new();
+    let mut latest_lacks = Vec::new();
+    let mut first_returns = Vec::new();
     for add in operations.all.iter().filter(|add| add.f == "broadcast") {
         let value: ValueId = table.intern(&add.input).unwrap();
-        let Some(time) = propagation.time_to_all(value, whereabouts) else {
+        let recipients: Vec<usize> = whereabouts.recipients(value).collect();
+        let is_present = |&node: &usize| whereabouts.get(value, node) == Presence::Present;
+        if recipients.is_empty() || !recipients.iter().all(is_present) {
             continue;
-        };
-        times.push(time);
+        }
+        times.extend(propagation.time_to_deliver(value, whereabouts));
 
+        let mut lower_bound = add.invoked;
         let mut upper_bound = 0;
-        for node in whereabouts.recipients(value) {
+        for node in recipients {
             let mut returned = None;
             for (read, values) in reads
                 .iter()
@@ -87,25 +92,32 @@ fn audit(run: Run, faults: &[&str]) -> Report {
                 if values.contains(&value) {
                     returned = returned.or(read.completed);
                 } else {
-                    assert!(
-                        read.invoked <= add.invoked + time,
-                        "{command}\n{add:?}\n{read:?}"
-                    );
+                    lower_bound = lower_bound.max(read.invoked);
                     returned = None;
                 }
             }
             upper_bound = upper_bound.max(returned.expect(command));
         }
-        assert!(add.invoked + time <= upper_bound, "{command}\n{add:?}");
+        latest_lacks.push(lower_bound - add.invoked);
+        first_returns.push(upper_bound - add.invoked);
     }
 
-    // The summary prints the quantiles of those same times.
+    // The summary stays within those bounds. Where it is exact, the page shows the same times.
     if !report.run.ended_at_violation {
-        let mut expected = Metrics::default();
-        expected.quantiles("broadcast.propagation.time-to-all", times);
-        for quantile in Metrics::QUANTILES {
-            let name = format!("broadcast.propagation.time-to-all.{quantile}");
-            assert_eq!(report.metrics.get(&name), expected.get(&name), "{command}");
+        const NAME: &str = "broadcast.propagation.time-to-all";
+        let (mut by_reads, mut on_page) = (Metrics::default(), Metrics::default());
+        by_reads.quantiles_between(NAME, latest_lacks, first_returns);
+        on_page.quantiles(NAME, times);
+        let is_exact = report
+            .time_to_all(None, "mean")
+            .is_some_and(|time| time.is_exact());
+        for (name, bounds) in by_reads.0 {
+            let found = report.metrics.get(&name).expect(command);
+            let ([low, high], [least, most]) = (found.ends(), bounds.ends());
+            assert!(least <= low && high <= most, "{command}\n{name}: {found}");
+            if is_exact && report.propagation.is_some() {
+                assert_eq!(Some(found), on_page.get(&name), "{command}");
+            }
         }
     }
     report

@@ -376,7 +376,7 @@ fn cheapest_contender_within_the_limits_wins() {
         ))
     };
 
-    let comparison = run("broadcast.stable-latency.max < 600ms");
+    let comparison = run("broadcast.propagation.time-to-all.max < 600ms");
     assert_eq!(comparison.status, 1, "{comparison}");
     assert!(!comparison.to_string().contains("FAILED"), "{comparison}");
     let (answer, rest) = comparison.stdout.split_once("\n\n").unwrap();
@@ -802,7 +802,8 @@ fn latency_that_neither_messages_nor_reads_show_needs_a_higher_rate() {
          --stress-count 1 --no-report",
     );
     assert!(
-        output.stdout.contains("reads instead, raise --rate"),
+        output.stdout.contains("no exact latencies for ./files")
+            && output.stdout.contains("raise --rate"),
         "{output}"
     );
 }

@@ -11,7 +11,7 @@ use swelkie_analysis::propagation::{
     AddedValues, Manifest, Path, Propagation, Selection, StoredValues,
 };
 use swelkie_checkers::set::Whereabouts;
-use swelkie_checkers::{History, ValueId};
+use swelkie_checkers::{History, TimeRange, ValueId};
 use swelkie_engine::services;
 use swelkie_protocol::text::grouped;
 use swelkie_store::archive::{Archive, Operations};
@@ -54,6 +54,8 @@ pub(crate) struct PropagationHeader {
     recipients: &'static str,
     /// The figures of the run's summary, or `None` if it has no times from messages.
     timing: Option<String>,
+    /// `true` if the nodes had the values as soon as the messages delivered them.
+    has_exact_times: bool,
     /// The reason why the reads rule out routes and times, if they do.
     doubt: Option<String>,
 }
@@ -145,6 +147,7 @@ impl ValuePaths {
             has_manifest: false,
             recipients: report.describe_recipients(),
             timing: None,
+            has_exact_times: false,
             doubt: report.route_doubt.map(|doubt| doubt.to_string()),
         };
         let Some(propagation) = propagation else {
@@ -168,6 +171,9 @@ impl ValuePaths {
             drops_complete: propagation.has_all_losses(),
             has_manifest: manifest.is_some(),
             timing: describe_timing(report),
+            has_exact_times: report
+                .time_to_all(None, "mean")
+                .is_some_and(TimeRange::is_exact),
             ..without_paths
         };
         self.note_omissions(&header, omissions);
@@ -267,7 +273,7 @@ impl ValuePaths {
         paths.add_to(columns);
     }
 
-    /// Adds the state of each value on each node, and the time that it took to reach them all.
+    /// Adds the state of each value on each node, and the time until it was delivered to them all.
     fn add_states(&self, columns: &mut Columns, propagation: Option<&Propagation>) {
         let whereabouts = &self.whereabouts;
         let states = (0..self.history.nodes.len()).flat_map(|node| {
@@ -278,7 +284,7 @@ impl ValuePaths {
 
         let times = self
             .value_ids()
-            .map(|value| propagation?.time_to_all(value, whereabouts));
+            .map(|value| propagation?.time_to_deliver(value, whereabouts));
         columns.add_optional("value.timeToAll", times);
     }
 }

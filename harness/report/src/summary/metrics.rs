@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use swelkie_analysis::warnings::Coverage;
 use swelkie_checkers::availability::Availability;
-use swelkie_checkers::catalog::{MEDIAN, TIME_TO_REPLY};
+use swelkie_checkers::catalog::{MEDIAN, TIME_TO_REPLY, as_time_to_all};
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Metrics, Validity};
@@ -353,22 +353,11 @@ fn messages_per_operation(report: &Report) -> Option<String> {
     Some(text)
 }
 
-/// Adds the time that values took to spread, overall and by priority.
-///
-/// The values are those that clients have added, as in `broadcast`. If Swelkie could tell which
-/// messages carried each value, the time runs from the client's request until those messages had
-/// reached every node, and the overall line ends with `suffix`. Otherwise this shows the stable
-/// latency, which is measured by reads. That is an underestimate, because it starts only when a
-/// value is first acknowledged or read, and ends at the last read that lacks the value.
+/// Adds the time from a client's request until all nodes had its value, overall and by priority. The
+/// overall line ends with `suffix`.
 fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
     let metrics = &report.metrics;
-    let workload = report.spec.workload();
-    if !report.has_followed_values() {
-        add_stable_latency(facts, metrics, workload);
-        return;
-    }
-
-    let name = format!("{workload}.propagation.time-to-all");
+    let name = format!("{}.propagation.time-to-all", report.spec.workload());
     if let Some(overall) = quantiles(metrics, &name) {
         facts.push(("propagation", format!("{overall}{suffix}")));
     }
@@ -377,28 +366,25 @@ fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
             facts.push((priority, text));
         }
     }
+    facts.extend(stable_latency(report).map(|text| ("stable after", text)));
 }
 
-/// Adds the stable latency, overall and by priority. That is the time until a value was returned by
-/// all later reads.
-fn add_stable_latency(facts: &mut Vec<SummaryLine>, metrics: &Metrics, workload: &str) {
+/// Describes the stable latency, if the run has a limit on it or has Maelstrom's timing.
+fn stable_latency(report: &Report) -> Option<String> {
+    let spec = &report.spec;
+    let mut limits = spec.assertions().iter();
+    let is_wanted = spec.maelstrom_timing == Some(true)
+        || limits.any(|limit| as_time_to_all(limit.name()).is_some());
+
     // Omit the stable latency if a value was lost. As in Maelstrom, the metric does not distinguish
     // the nodes that were read. A value that one node never received can therefore count as stable,
     // with a latency that only reflects when that node was last read.
-    if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
-        return;
+    let workload = spec.workload();
+    let lost = format!("{workload}.anomalies.lost");
+    if !is_wanted || report.metrics.count_of(&lost) > 0 {
+        return None;
     }
-    let Some(overall) = quantiles(metrics, &format!("{workload}.stable-latency")) else {
-        return;
-    };
-
-    facts.push(("stable after", format!("{overall}, as far as reads show")));
-    for priority in PRIORITIES {
-        let name = priority.as_str();
-        if let Some(text) = quantiles(metrics, &format!("{workload}.stable-latency.{name}")) {
-            facts.push((name, text));
-        }
-    }
+    quantiles(&report.metrics, &format!("{workload}.stable-latency"))
 }
 
 /// Describes the hops and the redundancy with which values spread, as in `, at most 3 hops`.
@@ -475,6 +461,10 @@ fn quantiles(metrics: &Metrics, name: &str) -> Option<String> {
         ("p99", "99th percentile"),
         ("max", "max"),
     ] {
+        // Three ranges would not fit on one line.
+        if quantile == "p99" && matches!(max, Metric::Range { .. }) {
+            continue;
+        }
         let metric = metrics.get(&format!("{name}.{quantile}"))?;
         parts.push(format!("{metric} ({label})"));
     }

@@ -228,30 +228,22 @@ files         store/broadcast/2026-11-22T11-27-32-7
 }
 
 #[test]
-fn stable_latency_is_shown_only_if_the_values_could_not_be_followed() {
+fn time_to_all_nodes_is_shown_as_a_range_if_it_is_one() {
     let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
     for (at_most, expected) in [
-        (Some(402 * MS), "402 ms (max), as far as reads show"),
-        (Some(500 * MS), "402 ms to 500 ms (max)"),
-        (None, "at least 402 ms (max)"),
+        (Some(402 * MS), "(99th percentile), 402 ms (max)"),
+        (Some(500 * MS), "(median), 402 ms to 500 ms (max)"),
+        (None, "(median), at least 402 ms (max)"),
     ] {
         let mut report = valid();
         let at_least = 402 * MS;
         let max = Metric::within(TimeRange { at_least, at_most });
-        report.metrics.set("broadcast.stable-latency.max", max);
-        for text in [brief(&report), summary(&report, false)] {
-            assert!(text.contains("propagation   90.0 ms (median)"), "{text}");
-            assert!(!text.contains("stable after"), "{text}");
-        }
-
-        // The messages do not explain how one of the values got to all nodes.
         report
             .metrics
-            .0
-            .retain(|name, _| !name.contains("propagation"));
+            .set("broadcast.propagation.time-to-all.max", max);
         for text in [brief(&report), summary(&report, false)] {
             assert!(text.contains(expected), "{text}");
-            assert!(!text.contains("propagation"), "{text}");
+            assert!(!text.contains("stable after"), "{text}");
         }
     }
 }

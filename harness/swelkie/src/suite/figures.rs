@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::catalog::{Source, describe};
+use swelkie_checkers::catalog::{MEDIAN, Source, describe};
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_checkers::{AnomalyKind, Metric, Metrics, Validity};
 use swelkie_lab::interval::Proportion;
 use swelkie_spec::RunSpec;
-use swelkie_store::migration::add_stable_ranges;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
@@ -93,14 +93,15 @@ impl RunFigures {
         }
     }
 
-    /// Brings the figures of a stored run of `workload` into today's form, and removes those whose
-    /// meaning has changed since the run was measured.
-    pub(super) fn migrate(&mut self, workload: &str) {
+    /// Removes the figures of a stored run whose meaning has changed since the run was measured.
+    pub(super) fn remove_outdated(&mut self) {
         let figures = &mut self.figures.0;
         figures.retain(|name, _| describe(name).since <= self.metrics_version);
-        if self.metrics_version == 0 {
-            add_stable_ranges(workload, &mut self.figures);
-        }
+    }
+
+    /// Returns `true` if the run comes from a release whose only latency was the stable latency.
+    pub(super) fn has_only_stable_latency(&self) -> bool {
+        self.metrics_version < 2
     }
 
     /// Looks up a run among `runs`, which must be sorted by seed and repetition.
@@ -154,9 +155,17 @@ impl RunFigures {
     pub(super) fn depends_on_recovery(&self, name: &str) -> bool {
         match describe(name).source {
             Source::Reads => true,
+            Source::Arrivals => matches!(self.figures.get(name), Some(Metric::Range { .. })),
             Source::Traffic => self.still_sending,
             Source::Paths | Source::Replies | Source::Other => false,
         }
+    }
+
+    /// Returns `true` if the messages have shown when the values of `workload` arrived, and not only
+    /// the reads. Returns `None` if the run has no time to all nodes.
+    pub(super) fn has_followed_values(&self, workload: &str) -> Option<bool> {
+        let name = format!("{workload}.propagation.time-to-all.{MEDIAN}");
+        Some(self.figures.get(&name)?.range()?.is_exact())
     }
 
     /// Returns `true` if the nodes did their job, although they may have missed a limit.
@@ -171,30 +180,29 @@ fn full_length_metrics(report: &Report) -> Option<&Metrics> {
     (!report.run.ended_at_violation).then_some(&report.metrics)
 }
 
-/// Returns the name of the latency that describes the workload, without its quantile.
-fn latency(spec: &RunSpec) -> String {
-    if spec.workload_properties().propagates {
-        format!("{}.stable-latency", spec.workload())
-    } else {
-        "ops.latency".to_owned()
-    }
+/// Returns the names of some `statistics` of the time to all nodes and of the time to reply, and of
+/// the stable latency if `with_stable` is set.
+fn latencies(spec: &RunSpec, statistics: &[&str], with_stable: bool) -> Vec<String> {
+    let workload = spec.workload();
+    let mut distributions = vec![format!("{workload}.propagation.time-to-all")];
+    distributions.extend(with_stable.then(|| format!("{workload}.stable-latency")));
+    distributions.push("ops.latency".to_owned());
+
+    let names = distributions.iter().cartesian_product(statistics);
+    names
+        .map(|(name, statistic)| format!("{name}.{statistic}"))
+        .collect()
 }
 
-/// Returns the name of the metric that gives the precision of a stable latency.
-fn read_gap(spec: &RunSpec) -> String {
-    format!("{}.read-gap", spec.workload())
-}
-
-/// Returns the metrics that a comparison shows for a test of `spec`. A name can appear twice.
-pub(super) fn shown_metrics(spec: &RunSpec) -> Vec<String> {
-    let latency = latency(spec);
+/// Returns the metrics that a comparison shows for a test of `spec`, if its runs have them. A name can
+/// appear twice.
+pub(super) fn shown_metrics(spec: &RunSpec, with_stable_latency: bool) -> Vec<String> {
     let mut names = vec![
         MESSAGES_PER_OPERATION.to_owned(),
         BYTES_PER_OPERATION.to_owned(),
-        format!("{latency}.p50"),
-        format!("{latency}.max"),
-        AVAILABILITY.to_owned(),
     ];
+    names.extend(latencies(spec, &[MEDIAN, "max"], with_stable_latency));
+    names.push(AVAILABILITY.to_owned());
     names.extend(tracked_metrics(spec).into_iter().map(|metric| metric.name));
     names.extend(relative_limits(spec).map(|limit| limit.name().to_owned()));
     names
@@ -208,13 +216,8 @@ pub(super) fn select_figures(report: &Report, spec: &RunSpec) -> Metrics {
         return Metrics::default();
     };
 
-    let latency = latency(spec);
-    let mut names = shown_metrics(spec);
-    names.extend([
-        format!("{latency}.p95"),
-        format!("{latency}.p99"),
-        read_gap(spec),
-    ]);
+    let mut names = shown_metrics(spec, true);
+    names.extend(latencies(spec, &["p95", "p99"], true));
     names.extend(
         [MESSAGES, BYTES]
             .into_iter()

@@ -460,6 +460,7 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
     tests[1].spec.time_limit = Some(Duration::ZERO);
     tests[2].spec.agreement = Some(Duration::ZERO);
     tests[3].spec.assert = Some(vec!["broadcast.stable-latency.max < 10ms".into()]);
+    tests[3].spec.no_messages = Some(true);
     for test in &mut tests[2..] {
         test.spec.availability = Some(vec!["total".parse().unwrap()]);
     }
@@ -557,7 +558,10 @@ fn worst_tracks_asserted_or_default_metrics() {
             .into_iter()
             .map(|metric| metric.name)
             .collect::<Vec<_>>(),
-        ["net.servers.msgs-per-op", "broadcast.stable-latency.max"]
+        [
+            "net.servers.msgs-per-op",
+            "broadcast.propagation.time-to-all.max"
+        ]
     );
 }
 

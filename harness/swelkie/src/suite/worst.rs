@@ -2,7 +2,7 @@
 //!
 //! A test tracks the metrics in its assertions, and the availability if it requires a share of the
 //! operations to succeed. Without assertions, it tracks the messages per operation and, if its
-//! workload spreads values, the maximum stable latency.
+//! workload spreads values, the maximum time to all nodes.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -86,7 +86,7 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     if spec.assertions().is_empty() {
         tracked.push(TrackedMetric::new(MESSAGES_PER_OPERATION, None));
         if spec.workload_properties().propagates {
-            let latency = format!("{}.stable-latency.max", spec.workload());
+            let latency = format!("{}.propagation.time-to-all.max", spec.workload());
             tracked.push(TrackedMetric::new(latency, None));
         }
     }
@@ -95,12 +95,19 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
 
 /// Returns the worst value of each tracked metric in `runs`.
 ///
-/// A run that lacks a metric, for example because no value became stable, is ignored for that
+/// A run that lacks a metric, for example because no value reached all nodes, is ignored for that
 /// metric.
 #[must_use]
 pub fn worst(spec: &RunSpec, runs: &[RunResult]) -> BTreeMap<String, Worst> {
+    // The runs in the shard of an earlier release may have tracked other metrics.
+    let first_run = runs.iter().find_map(RunResult::summary);
+    let stored = first_run
+        .iter()
+        .flat_map(|summary| summary.metrics.0.keys());
+    let stored = stored.map(|name| TrackedMetric::new(name, None));
+
     let mut found = BTreeMap::new();
-    for metric in tracked_metrics(spec) {
+    for metric in tracked_metrics(spec).into_iter().chain(stored) {
         if let Some(worst) = metric.worst(runs) {
             // If a metric has several limits, the first one decides which direction is worse.
             found.entry(metric.name).or_insert(worst);

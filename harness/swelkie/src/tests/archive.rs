@@ -197,7 +197,7 @@ fn long_run_leaves_large_replies_to_the_history() {
         options.time_limit = Some(Duration::from_secs(10));
         options.journal_limit = Some(2 << 20);
     });
-    assert!(archive.report.warnings.is_empty() && archive.report.has_followed_values());
+    assert!(archive.report.warnings.is_empty() && archive.report.propagation.is_some());
 
     let Tables {
         operations,

@@ -73,15 +73,70 @@ fn recovery_that_no_read_has_seen_meets_no_limit() {
 }
 
 #[test]
-fn node_without_a_client_meets_no_limit_that_reads_measure() {
+fn node_without_a_client_is_timed_by_its_deliveries() {
     let keys = format!("time-limit = 10\nrate = 30\nconcurrency = 4\n{EARLY_PARTITION}");
-    for limit in ["time.recovery < 1s", "broadcast.stable-latency.max < 1s"] {
-        let report = simulate(&retrying("3s", &keys), limit);
-        assert_eq!(report.validity, Validity::Unknown, "{limit}");
-        assert!(
-            report.anomalies[0].text.contains("--concurrency"),
-            "{limit}"
-        );
+    let limit = "broadcast.propagation.time-to-all.max < 1s";
+    let followed = simulate(&retrying("3s", &keys), limit);
+    assert_eq!(followed.validity, Validity::Invalid);
+
+    let by_reads = simulate(
+        &retrying("3s", &format!("{keys}\nno-messages = true")),
+        limit,
+    );
+    assert_eq!(by_reads.validity, Validity::Unknown);
+    assert!(by_reads.anomalies[0].text.contains("--concurrency"));
+}
+
+#[test]
+fn advice_for_an_undecided_stable_latency_works() {
+    let keys = "workload = 'broadcast'\nbuiltin = 'flood'\ntime-limit = 10\nlatency = 100";
+    let limit = "broadcast.stable-latency.median < 250ms";
+    let undecided = simulate(keys, limit);
+    assert_eq!(undecided.validity, Validity::Unknown);
+    let text = &undecided.anomalies[0].text;
+    assert!(text.contains("limit broadcast.propagation.time-to-all.p50 instead"));
+    assert!(text.contains("--maelstrom-timing"), "{text}");
+
+    let by_messages = simulate(keys, "broadcast.propagation.time-to-all.p50 < 250ms");
+    assert_eq!(by_messages.validity, Validity::Invalid);
+    let as_maelstrom = simulate(&format!("{keys}\nmaelstrom-timing = true"), limit);
+    assert_eq!(as_maelstrom.validity, Validity::Valid);
+    assert!(millis(&as_maelstrom, "broadcast.stable-latency.max") <= 300);
+}
+
+#[test]
+fn advice_for_an_undecided_time_to_all_nodes_works() {
+    let keys = "workload = 'broadcast'\nbuiltin = 'hub:down=6s'\nno-messages = true\n\
+                time-limit = 3";
+    let limit = "broadcast.propagation.time-to-all.max < 8s";
+    let undecided = simulate(&format!("{keys}\nrate = 100"), limit);
+    assert!(undecided.anomalies[0].text.contains("--recovery-frequent"));
+    let frequent = simulate(
+        &format!("{keys}\nrate = 100\nrecovery-frequent = true"),
+        limit,
+    );
+    assert_eq!(frequent.validity, Validity::Valid);
+
+    let keys = "workload = 'broadcast'\nbuiltin = 'flood'\nno-messages = true\ntime-limit = 30";
+    let limit = "broadcast.propagation.time-to-all.median < 500ms";
+    assert!(simulate(keys, limit).anomalies[0].text.contains("--rate"));
+    let busy = simulate(&format!("{keys}\nrate = 100"), limit);
+    assert_eq!(busy.validity, Validity::Valid);
+}
+
+#[test]
+fn stable_latency_is_shown_only_on_request() {
+    let keys = "workload = 'broadcast'\nbuiltin = 'flood'\ntime-limit = 2\nlatency = 100";
+    for (more, limit, is_shown) in [
+        ("", "ops.ok > 0", false),
+        ("no-messages = true", "ops.ok > 0", false),
+        ("maelstrom-timing = true", "ops.ok > 0", true),
+        ("", "broadcast.stable-latency.max < 1m", true),
+    ] {
+        let report = simulate(&format!("{keys}\n{more}"), limit);
+        let summary = swelkie_report::summary::summary(&report, false);
+        assert!(summary.contains("\npropagation "), "{summary}");
+        assert_eq!(summary.contains("\nstable after "), is_shown, "{summary}");
     }
 }
 

@@ -1,17 +1,20 @@
-//! Seeded property tests of the rules by which times are measured, over built-in nodes and random
-//! faults.
+//! Seeded property tests of the rules by which times are measured, under random faults.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::sync::Mutex;
+use std::time::Duration;
 
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
-use swelkie_analysis::propagation::{AddedValues, Selection, StoredValues};
-use swelkie_checkers::{Metric, Nanos, TimeRange, Validity};
-use swelkie_engine::FaultRecord;
-use swelkie_protocol::Seed;
-use swelkie_store::archive::Archive;
+use serde_json::{Value, json};
+use swelkie_checkers::{Metric, Metrics, Nanos, TimeRange, Validity};
+use swelkie_nodes::{Context, Node, Timer};
+use swelkie_protocol::{Message, NodeId, Seed};
+use swelkie_store::archive::{Archive, Completion};
 
-use crate::{FaultKind, RunSpec};
+use crate::plan::Plan;
+use crate::{Harness, RunSpec};
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -37,13 +40,14 @@ fn random_test(seed: u64) -> RunSpec {
     toml::from_str(&keys).unwrap()
 }
 
-fn run(spec: RunSpec) -> (tempfile::TempDir, Archive) {
+fn run(spec: RunSpec, harness: &Harness) -> (tempfile::TempDir, Archive) {
     let directory = tempfile::tempdir().unwrap();
     let spec = RunSpec {
         store: Some(directory.path().to_owned()),
         ..spec
     };
-    crate::run(&spec).unwrap();
+    let plan = Plan::with_harness(&spec, harness).unwrap();
+    plan.run(&mut ()).unwrap();
     let archive = Archive::open(&directory.path().join("latest")).unwrap();
     (directory, archive)
 }
@@ -60,172 +64,259 @@ fn number_in_a_limit_does_not_change_the_history() {
         let mut rng = Seed(seed).fork("limits");
         let histories = [1..500, 500..20_000].map(|millis| {
             let limit = format!("{metric} < {}ms", rng.random_range(millis));
-            let (_store, archive) = run(RunSpec {
+            let spec = RunSpec {
                 assert: Some(vec![limit.into()]),
                 ..random_test(seed)
-            });
+            };
+            let (_store, archive) = run(spec, &Harness::default());
             fs::read(archive.directory.join("history.jsonl")).unwrap()
         });
         assert!(histories[0] == histories[1], "seed {seed}");
     }
 }
 
-/// The first delivery of an acknowledged value to a node.
-struct Delivery {
-    node: String,
-    invoked: Nanos,
-    acked: Nanos,
-    arrived: Nanos,
+/// The behavior of the [`Honest`] nodes of a run.
+#[derive(Clone, Copy, Debug)]
+struct Design {
+    /// `true` if n1 applies gossip 400 ms late.
+    is_late: bool,
+    /// `true` if the values cannot be followed through the messages.
+    hides: bool,
+    /// `true` if a node keeps only the values of its own clients when it restarts.
+    forgets: bool,
 }
 
-fn deliveries(archive: &Archive) -> Vec<Delivery> {
-    let operations = archive.operations().unwrap();
-    let mut stored = StoredValues::new(archive, &operations);
-    let propagation = stored.trace(Selection::All, u64::MAX).unwrap();
-    let added = AddedValues::from_history(&stored.history);
+/// The current design, and what its nodes have recorded.
+struct Diary {
+    design: Design,
+    /// The time at which each node answered its first read, which relates its clock to the run's.
+    first_reads: BTreeMap<String, Nanos>,
+    /// By node and value, the times on the node's clock at which the value became visible.
+    shown: BTreeMap<(String, u64), Vec<Nanos>>,
+}
 
-    let mut deliveries = Vec::new();
-    for path in propagation.paths() {
-        let Some(add) = added.add_times(path.value_id) else {
-            continue;
-        };
-        for (index, node) in archive.report.nodes().iter().enumerate() {
-            if let (Some(acked), Some(first)) = (add.acked, path.first_arrival(index)) {
-                deliveries.push(Delivery {
-                    node: node.clone(),
-                    invoked: add.invoked,
-                    acked,
-                    arrived: path.arrivals[first].at_ns,
-                });
+/// A registered node takes no arguments, so it shares its diary through this variable.
+static DIARY: Mutex<Option<Diary>> = Mutex::new(None);
+
+fn with_diary<T>(action: impl FnOnce(&mut Diary) -> T) -> T {
+    action(DIARY.lock().unwrap().as_mut().unwrap())
+}
+
+fn design() -> Design {
+    with_diary(|diary| diary.design)
+}
+
+/// A node that sends all its values to all peers on a timer, and records when it first serves each.
+#[derive(Default)]
+struct Honest {
+    visible: BTreeSet<u64>,
+    /// The values that the node has yet to apply, by the timer that it waits for.
+    held: Vec<(Timer, Vec<u64>)>,
+}
+
+impl Honest {
+    const INTERVAL: Duration = Duration::from_millis(700);
+
+    fn show(&mut self, value: u64, is_own: bool, cx: &mut Context) {
+        if !self.visible.insert(value) {
+            return;
+        }
+        if is_own || !design().forgets {
+            cx.store(&value);
+        }
+
+        let key = (cx.id().to_string(), value);
+        with_diary(|diary| diary.shown.entry(key).or_default().push(cx.now().nanos()));
+    }
+}
+
+impl Node for Honest {
+    fn init(&mut self, _: &[NodeId], cx: &mut Context) {
+        let stored = cx.stored().map(serde_json::from_slice::<u64>);
+        self.visible = stored.map(Result::unwrap).collect();
+        cx.set_timer(Honest::INTERVAL);
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        match body["type"].as_str().unwrap() {
+            "broadcast" => {
+                self.show(body["message"].as_u64().unwrap(), true, cx);
+                cx.reply(message, &json!({"type": "broadcast_ok"}));
+            }
+            "read" => {
+                let (node, now) = (cx.id().to_string(), cx.now().nanos());
+                with_diary(|diary| _ = diary.first_reads.entry(node).or_insert(now));
+                cx.reply(
+                    message,
+                    &json!({"type": "read_ok", "messages": self.visible}),
+                );
+            }
+            "topology" => cx.reply(message, &json!({"type": "topology_ok"})),
+            _ => {
+                let values: Vec<u64> = match &body["values"] {
+                    Value::String(text) => serde_json::from_str(text).unwrap(),
+                    list => serde_json::from_value(list.clone()).unwrap(),
+                };
+                if design().is_late && cx.id().as_str() == "n1" {
+                    let timer = cx.set_timer(Duration::from_millis(400));
+                    self.held.push((timer, values));
+                } else {
+                    for value in values {
+                        self.show(value, false, cx);
+                    }
+                }
             }
         }
     }
-    deliveries
+
+    fn timeout(&mut self, timer: Timer, cx: &mut Context) {
+        if let Some(index) = self.held.iter().position(|(own, _)| *own == timer) {
+            for value in self.held.remove(index).1 {
+                self.show(value, false, cx);
+            }
+            return;
+        }
+
+        let mut values = json!(self.visible);
+        if design().hides {
+            values = values.to_string().into();
+        }
+        for peer in cx.members().to_owned() {
+            if peer != *cx.id() {
+                cx.send(&peer, &json!({"type": "gossip", "values": values}));
+            }
+        }
+        cx.set_timer(Honest::INTERVAL);
+    }
 }
 
-/// Returns the milliseconds after `end` in which `delivery` was due, and no fault prevented it.
-fn true_wait(end: Nanos, delivery: &Delivery, faults: &[FaultRecord]) -> Nanos {
-    let period = |fault: &FaultRecord| Some(fault.start?.nanos()..fault.end?.nanos());
-
-    // A node that is killed starts over, and what follows counts toward that kill.
-    let kills = faults.iter().filter(|fault| {
-        fault.scope.action == FaultKind::Kill && fault.scope.nodes.contains(&delivery.node)
-    });
-    let next_kill = kills
-        .filter_map(period)
-        .map(|kill| kill.start)
-        .filter(|&start| start > end)
-        .min();
-    let arrived = delivery.arrived.min(next_kill.unwrap_or(Nanos::MAX));
-
-    let blocked: Vec<_> = faults
-        .iter()
-        .filter(|fault| fault.scope.action != FaultKind::Duplicate && fault.affected > 0)
-        .filter_map(period)
-        .filter(|blocked| blocked.end <= arrived)
-        .collect();
-    let moments = (end..arrived).step_by(MILLISECOND as usize);
-    let free = moments.filter(|moment| !blocked.iter().any(|period| period.contains(moment)));
-    free.count() as Nanos * MILLISECOND
+/// What has really happened to one acknowledged value on one node.
+struct Truth {
+    value: u64,
+    invoked: Nanos,
+    acked: Nanos,
+    /// The times at which the node began to serve the value.
+    shown: Vec<Nanos>,
+    /// The invocation of the node's last read that lacked the value.
+    lacked: Nanos,
 }
 
-/// Asserts that `range` contains `truth`. The oracle counts in whole milliseconds, and ignores the
-/// 10 ms that a restart takes.
+impl Truth {
+    /// Returns the first time at which the node had the value, or its return if a read saw it lost.
+    fn arrival(&self) -> Nanos {
+        let mut times = self.shown.iter().copied();
+        times.find(|&time| time >= self.lacked).unwrap()
+    }
+}
+
+fn truths(archive: &Archive, diary: &Diary) -> Vec<Truth> {
+    let report = &archive.report;
+    let operations = archive.operations().unwrap();
+    let successes = || {
+        let all = operations.all.iter();
+        all.filter(|each| each.completion == Completion::Ok && !each.progress)
+    };
+
+    let mut truths = Vec::new();
+    for node in report.nodes() {
+        let mut reads: Vec<(Nanos, BTreeSet<u64>)> = Vec::new();
+        let mut own_reads = successes()
+            .filter(|each| each.f == "read" && each.node == *node)
+            .peekable();
+        let offset = diary.first_reads[node] - own_reads.peek().unwrap().completed.unwrap();
+        for read in own_reads {
+            let values = serde_json::from_str(&operations.output(read).unwrap()).unwrap();
+            reads.push((read.invoked, values));
+        }
+        for add in successes().filter(|each| each.f == "broadcast") {
+            let value = add.input.parse().unwrap();
+            let shown = &diary.shown[&(node.clone(), value)];
+            let lacking = reads.iter().rfind(|(_, values)| !values.contains(&value));
+            truths.push(Truth {
+                value,
+                invoked: add.invoked,
+                acked: add.completed.unwrap(),
+                shown: shown.iter().map(|time| time - offset).collect(),
+                lacked: lacking.map_or(0, |&(invoked, _)| invoked),
+            });
+        }
+    }
+    truths
+}
+
 #[track_caller]
-fn assert_contains(range: TimeRange, truth: Nanos, context: &str) {
-    let tolerance = 15 * MILLISECOND;
+fn assert_contains(range: TimeRange, truth: Nanos, tolerance: Nanos, context: &str) {
     let is_within =
         range.at_least <= truth + tolerance && truth <= range.upper().saturating_add(tolerance);
-    assert!(
-        is_within,
-        "{context}: {range} lacks {}",
-        TimeRange::exact(truth)
-    );
+    let truth = TimeRange::exact(truth);
+    assert!(is_within, "{context}: {range} lacks {truth}");
+}
+
+/// Checks the times that values took to spread.
+fn check_spread(archive: &Archive, truths: &[Truth], is_followed: bool, context: &str) {
+    let mut slowest: BTreeMap<u64, [Nanos; 2]> = BTreeMap::new();
+    let mut to_node = Vec::new();
+    for truth in truths {
+        let times = [truth.invoked, truth.acked].map(|start| truth.arrival().saturating_sub(start));
+        to_node.push(times[0]);
+        let known = slowest.entry(truth.value).or_default();
+        *known = times.max(*known);
+    }
+
+    let mut expected = Metrics::default();
+    expected.quantiles("propagation.time-to-node", to_node);
+    let to_all = slowest.values().map(|&[time, _]| time).collect();
+    expected.quantiles("propagation.time-to-all", to_all);
+    let longest = slowest.values().map(|&[_, time]| time).max().unwrap();
+    expected.set("stable-latency.max", Metric::Duration(longest));
+
+    for (name, truth) in expected.0 {
+        let found = archive.report.metrics.get(&format!("broadcast.{name}"));
+        let range = found.and_then(Metric::range).unwrap();
+        let context = format!("{context}, {name}");
+        assert_contains(range, truth.range().unwrap().at_least, 0, &context);
+        if is_followed && name.starts_with("propagation") {
+            assert!(range.is_exact(), "{context}: {range}");
+        }
+    }
 }
 
 #[test]
-fn every_range_contains_the_time_that_the_journal_shows() {
-    let mut narrowed = 0;
-    for seed in 0..24 {
-        let spec = RunSpec {
+fn every_range_contains_the_time_that_the_nodes_have_recorded() {
+    let registry = Harness::default().registry.node::<Honest>("honest");
+    let harness = Harness::new(registry.unwrap());
+
+    for seed in 0..48 {
+        let design = Design {
+            is_late: seed % 4 == 2,
+            hides: seed % 4 == 3,
+            forgets: seed % 8 >= 4,
+        };
+        let mut spec = RunSpec {
+            builtin: Some("honest".into()),
             recovery_frequent: Some(seed % 3 == 1),
             recovery_fixed: Some(seed % 3 == 2),
+            no_messages: Some(seed % 16 == 1),
             ..random_test(seed)
         };
-        let (_store, archive) = run(spec.clone());
-        assert_eq!(archive.report.validity, Validity::Valid, "seed {seed}");
-        let deliveries = deliveries(&archive);
-
-        // Without the messages, the same run has only its reads to go by.
-        let (_other_store, by_reads) = run(RunSpec {
-            no_messages: Some(true),
-            ..spec
-        });
-
-        let faults = &archive.report.faults;
-        let healed = archive.report.milestones.healed.unwrap().nanos();
-        let catch_up = |end| {
-            let due = deliveries.iter().filter(|each| each.acked <= end);
-            due.map(|each| true_wait(end, each, faults))
-                .max()
-                .unwrap_or(0)
-        };
-        let truths: Vec<Nanos> = faults
-            .iter()
-            .map(|fault| catch_up(fault.end.unwrap().nanos()))
-            .collect();
-        let recovery = truths.iter().copied().fold(catch_up(healed), Nanos::max);
-
-        // The values that a fault has delayed well beyond the time limit.
-        let last_fault = faults
-            .iter()
-            .filter(|fault| fault.affected > 0)
-            .filter_map(|fault| fault.end)
-            .max();
-        let is_late = |each: &&Delivery| {
-            each.arrived > healed + 600 * MILLISECOND
-                && last_fault.is_some_and(|end| each.invoked <= end.nanos())
-        };
-        let latency = |each: &Delivery| each.arrived.saturating_sub(each.acked);
-        let slowest = deliveries.iter().map(latency).max().unwrap_or(0);
-        let slowest_late = deliveries
-            .iter()
-            .filter(is_late)
-            .map(latency)
-            .max()
-            .unwrap_or(0);
-
-        for report in [&archive.report, &by_reads.report] {
-            let context = format!("seed {seed}, no messages: {}", report.spec.no_messages());
-            for (fault, &truth) in report.faults.iter().zip(&truths) {
-                assert_contains(
-                    fault.catch_up.unwrap(),
-                    truth,
-                    &format!("{context}, {}", fault.name),
-                );
-            }
-
-            let range = |name| report.metrics.get(name).and_then(Metric::range).unwrap();
-            assert_contains(range("time.recovery"), recovery, &context);
-
-            // Maelstrom's definition allows for the time between two reads.
-            let stable = range("broadcast.stable-latency.max");
-            assert!(stable.at_least <= slowest, "{context}: {stable}");
-            let upper = stable.upper().saturating_add(250 * MILLISECOND);
-            assert!(
-                slowest_late <= upper,
-                "{context}: {stable} lacks {slowest_late}"
-            );
+        // Swelkie cannot know about a lateness that no read has caught.
+        if design.is_late {
+            spec.rate = Some(swelkie_engine::Rate::PerSecond(60.0));
         }
+        let is_followed = !design.is_late && !design.hides && !spec.no_messages();
 
-        let widths = [&archive, &by_reads].map(|run| {
-            let time = run.report.metrics.get("time.recovery").unwrap().ends();
-            time[1] - time[0]
+        *DIARY.lock().unwrap() = Some(Diary {
+            design,
+            first_reads: BTreeMap::new(),
+            shown: BTreeMap::new(),
         });
-        narrowed += usize::from(widths[0] < widths[1]);
+        let (_store, archive) = run(spec, &harness);
+        let diary = DIARY.lock().unwrap().take().unwrap();
+
+        let context = format!("seed {seed}, {design:?}");
+        assert_eq!(archive.report.validity, Validity::Valid, "{context}");
+        let truths = truths(&archive, &diary);
+        check_spread(&archive, &truths, is_followed, &context);
     }
-    assert!(
-        narrowed >= 20,
-        "the messages narrowed only {narrowed} ranges"
-    );
 }

@@ -1,337 +1,246 @@
-//! Bounds the time at which each node got each value.
+//! The table of the times at which each node got each value. Every time of a value comes from here.
 //!
-//! A value has arrived after the last read that lacked it, and before the first read that returned
-//! it. If Swelkie could follow the value through the messages, its delivery narrows that range:
+//! A value has arrived after the last read that lacked it, and before the next read that returned
+//! it. If Swelkie could follow the value through the messages, its delivery makes that time exact:
 //!
 //! ```text
 //!   read lacks v          v is delivered          read has v
 //!        ├──────────────────────┼──────────────────────┤
 //! ```
 //!
-//! A node may forget its values when it goes down, so each of its *incarnations* has its own arrivals.
+//! A delivery is only the lower end if the reads show that the nodes apply messages late, or if the
+//! node then refused a read. It is only the upper end if a field may be a digest.
+//!
+//! A node may forget its values when it goes down. Over the whole run, that changes an arrival only
+//! if a read has shown the loss. A catch-up needs more, so each *incarnation* has its own arrivals too.
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::set::{Presence, Whereabouts};
-use swelkie_checkers::{Nanos, Outcome, ReadDiff, TimeRange, Value, ValueId};
+use swelkie_checkers::{Nanos, Outcome, TimeRange, ValueId};
 use swelkie_engine::FinishedRun;
 use swelkie_faults::Change;
 
-use super::Blur;
 use super::blame::Blame;
-use crate::propagation::{AddTimes, AddedValues, Propagation};
+use crate::propagation::reads::{Read, Sightings, reads_by_node};
+use crate::propagation::{MAX_HANDLING_TIME, Propagation};
 
-/// The longest time for which a node can go unread, after the load or during a slow read, without
-/// that counting as a pause. It is a little more than two steps of a frequent recovery.
-const MAX_UNREAD: Nanos = 250_000_000;
-
-/// The arrival of a value at one incarnation of a node.
+/// The arrival of a value at a node.
 pub(super) struct Arrival {
-    pub value: ValueId,
-    pub add: AddTimes,
-    pub node: usize,
-    /// The time at which the previous incarnation went down, or 0 for the first one.
-    pub since: Nanos,
-    /// The time from which the node had the value, or at which it went down again without it.
+    /// The time from which the node had the value.
     pub time: TimeRange,
-    /// The reason why `time` is not exact, if it is not.
-    pub blur: Blur,
-    /// The end of the last read that the node left unanswered before it returned the value.
-    pub unanswered: Option<Nanos>,
-    /// `true` if the value was new to the node, and may have arrived while no client was reading, or
-    /// while the node kept its client waiting.
-    pub is_unobserved: bool,
-}
-
-/// A successful read.
-struct Read<'a> {
-    invoked: Nanos,
-    completed: Nanos,
-    diff: &'a ReadDiff,
-    /// The end of the last read that the node has left unanswered since its previous success.
-    unanswered: Option<Nanos>,
+    /// `true` if the node may instead have kept the value from an earlier incarnation.
+    pub may_have_kept: bool,
+    /// The end of the last read that the node left unanswered before it returned the value, or 0.
+    pub unanswered: Nanos,
 }
 
 /// The life of one process of a node.
-struct Incarnation {
-    /// See [`Arrival::since`].
-    since: Nanos,
+#[derive(Clone, Copy)]
+pub(super) struct Incarnation {
+    /// The time at which the previous incarnation went down, or at which the node joined.
+    pub since: Nanos,
     /// The time from which the node served clients.
     up: Nanos,
     /// The time at which the node went down, or [`Nanos::MAX`].
-    down: Nanos,
+    pub down: Nanos,
+    /// The completion of the first read of this incarnation or of a later one, or [`Nanos::MAX`].
+    first_read: Nanos,
 }
 
-/// What the reads show about one value in one incarnation.
-#[derive(Clone, Copy)]
-struct Sighting<'a> {
-    /// The invocation of the incarnation's last read that lacked the value.
-    lacked: Option<Nanos>,
-    /// The read that then returned the value. It may be that of a later incarnation.
-    returned: Option<&'a Read<'a>>,
-    /// `true` if the node's last read before this incarnation lacked the value.
-    is_new: bool,
+/// The whole run, as if no node had ever restarted.
+const WHOLE_RUN: Incarnation = Incarnation {
+    since: 0,
+    up: 0,
+    down: Nanos::MAX,
+    first_read: 0,
+};
+
+/// What the clients and the engine have recorded about one node.
+struct Column<'a> {
+    reads: Vec<Read<'a>>,
+    sightings: Sightings,
+    /// The ends of the reads that the node refused or let time out, in order.
+    unanswered: Vec<Nanos>,
+    incarnations: Vec<Incarnation>,
 }
 
-/// The records from which arrivals are taken.
-pub(super) struct Records<'a> {
-    pub run: &'a FinishedRun,
-    pub whereabouts: &'a Whereabouts,
-    pub blame: &'a Blame,
-    /// The analysis of the messages, if it can be relied on.
-    pub messages: Option<&'a Propagation>,
-    /// The time at which the clients stopped their regular reads.
-    pub end_of_load: Nanos,
+/// The records from which the arrivals of all values at all nodes follow.
+pub(super) struct Table<'a> {
+    columns: Vec<Column<'a>>,
+    /// The analysis of the messages, if it has found their deliveries.
+    messages: Option<&'a Propagation>,
+    /// `true` if some value has appeared on a node later than its delivery explains.
+    is_late: bool,
 }
 
-impl Records<'_> {
-    /// Passes the arrivals of each incarnation of each checked node to `visit`.
-    pub(super) fn for_each_incarnation(&self, mut visit: impl FnMut(&[Arrival])) {
-        let history = &self.run.history;
-        let added = AddedValues::from_history(history);
-        let nodes = self
-            .reads_by_node()
-            .into_iter()
-            .zip(self.incarnations_by_node());
+impl<'a> Table<'a> {
+    /// Builds the table. On the way, passes each incarnation of each node to `visit`, together with
+    /// a function that returns the arrival of a value at that incarnation.
+    pub(super) fn build(
+        run: &'a FinishedRun,
+        blame: &Blame,
+        propagation: Option<&'a Propagation>,
+        mut visit: impl FnMut(usize, &Incarnation, &dyn Fn(ValueId) -> Arrival),
+    ) -> Table<'a> {
+        let mut table = Table {
+            columns: columns(run, blame),
+            messages: propagation.filter(|messages| messages.has_deliveries()),
+            is_late: false,
+        };
+        table.is_late = (0..run.nodes.len()).any(|node| table.has_late_value(node));
 
-        for (node, (reads, incarnations)) in nodes.enumerate() {
-            if !history.nodes[node].checked {
-                continue;
-            }
-
-            let mut is_present = vec![false; history.values.len()];
-            let mut remaining = reads.as_slice();
-            for incarnation in incarnations {
-                let count = remaining
-                    .iter()
-                    .take_while(|read| read.invoked < incarnation.down)
-                    .count();
-                let (own, later) = remaining.split_at(count);
-                remaining = later;
-
-                let sightings = scan(own, later.first(), &mut is_present);
-                visit(&self.arrivals(node, &incarnation, &sightings, &added));
-            }
-        }
-    }
-
-    /// Returns the successful reads of each node, in completion order.
-    fn reads_by_node(&self) -> Vec<Vec<Read<'_>>> {
-        let run = self.run;
-        let mut reads: Vec<Vec<Read>> = run.nodes.iter().map(|_| Vec::new()).collect();
-        let mut unanswered = vec![None; run.nodes.len()];
-        for (index, operation) in run.history.completed() {
-            if let Value::ReadDiff(diff) = &operation.output {
-                reads[operation.node].push(Read {
-                    invoked: operation.invoked,
-                    completed: operation.end_time(),
-                    diff,
-                    unanswered: unanswered[operation.node].take(),
-                });
-            } else if operation.outcome != Outcome::Ok
-                && run.workload.role(operation) == Role::Read
-                && !self.blame.was_out_of_reach(index, operation)
-            {
-                unanswered[operation.node] = operation.completed;
-            }
-        }
-        reads
-    }
-
-    fn incarnations_by_node(&self) -> Vec<Vec<Incarnation>> {
-        let run = self.run;
-        let mut all = Vec::new();
         for node in 0..run.nodes.len() {
-            let joined = joining_time(run, node);
-            all.push(vec![Incarnation {
-                since: joined,
-                up: joined,
-                down: Nanos::MAX,
-            }]);
-        }
+            let mut start = 0;
+            for mut incarnation in table.columns[node].incarnations.clone() {
+                let Column {
+                    reads, sightings, ..
+                } = &mut table.columns[node];
+                let is_own = |read: &&Read| read.times.asked < incarnation.down;
+                let end = start + reads[start..].iter().take_while(is_own).count();
 
-        for downtime in &run.downtimes {
-            let (start, end) = (downtime.start.nanos(), downtime.end.nanos());
-            let own = &mut all[downtime.node];
-            // Skip the further downtime of a node that went down again while it was starting.
-            let Some(current) = own.last_mut().filter(|current| current.up <= start) else {
-                continue;
-            };
-            if end < Nanos::MAX {
-                current.down = start;
-                own.push(Incarnation {
-                    since: start,
-                    up: end,
-                    down: Nanos::MAX,
+                // Without a read of its own, the next read tells what the incarnation may have had.
+                if let Some(first) = reads.get(start) {
+                    incarnation.first_read = first.times.returned;
+                    sightings.advance(&reads[..end.max(start + 1)]);
+                }
+                start = end;
+
+                visit(node, &incarnation, &|value| {
+                    table.arrival_at(value, node, &incarnation)
                 });
             }
         }
-        all
+        table
     }
 
-    /// Returns the arrival of each value that `node` must have.
-    fn arrivals(
-        &self,
-        node: usize,
-        incarnation: &Incarnation,
-        sightings: &[Sighting],
-        added: &AddedValues,
-    ) -> Vec<Arrival> {
-        let values = (0..).zip(sightings).filter_map(|(value, sighting)| {
-            let add = added
-                .add_times(value)
-                .filter(|add| add.invoked < incarnation.down)?;
-            let is_required = self.whereabouts.get(value, node) != Presence::NotRequired;
-            is_required.then_some((value, *add, sighting))
-        });
-
-        let arrivals = values.map(|(value, add, sighting)| {
-            let (low, high) = self.bounds(value, node, incarnation, sighting);
-            let time = TimeRange::new(low.min(incarnation.down), high.min(incarnation.down));
-
-            let unanswered = sighting.returned.and_then(|read| read.unanswered);
-            let unread_since = self
-                .end_of_load
-                .max(sighting.lacked.unwrap_or(incarnation.up));
-            let next_read = sighting
-                .returned
-                .map_or(incarnation.down, |read| read.invoked);
-            let was_unread = next_read.saturating_sub(unread_since) > MAX_UNREAD;
-            let was_slow = sighting
-                .returned
-                .is_some_and(|read| read.completed - read.invoked > MAX_UNREAD);
-            let blur = if unanswered.is_some() || was_slow {
-                Blur::Unanswered
-            } else if was_unread || sighting.lacked >= Some(self.end_of_load) {
-                Blur::AfterLoad
-            } else {
-                Blur::RareReads
-            };
-
-            Arrival {
-                value,
-                add,
-                node,
-                since: incarnation.since,
-                time,
-                blur,
-                unanswered,
-                is_unobserved: sighting.is_new
-                    && (was_slow || (was_unread && time.upper() > self.end_of_load)),
-            }
-        });
-        arrivals.collect()
+    /// Returns the arrival of `value` at `node`. If a read shows that the node lost the value, this
+    /// is its return.
+    pub(super) fn arrival(&self, value: ValueId, node: usize) -> Arrival {
+        self.arrival_at(value, node, &WHOLE_RUN)
     }
 
-    /// Returns the first delivery of `value` to `incarnation` or to a later one, and whether an
-    /// earlier one had the value delivered. Returns `None` if the messages do not tell.
-    fn delivery(
-        &self,
-        value: ValueId,
-        node: usize,
-        incarnation: &Incarnation,
-    ) -> Option<(Option<Nanos>, bool)> {
-        let mut was_delivered_earlier = false;
-        for time in self.messages?.deliveries(value, node) {
-            if time > incarnation.since || incarnation.since == 0 {
-                return Some((Some(time), was_delivered_earlier));
-            }
-            was_delivered_earlier = true;
-        }
-        Some((None, was_delivered_earlier))
-    }
+    fn arrival_at(&self, value: ValueId, node: usize, incarnation: &Incarnation) -> Arrival {
+        let column = &self.columns[node];
+        let (lacked, returned) = column.sightings.bounds(value);
+        let returned = returned.max(incarnation.first_read);
+        // A read of another incarnation does not show that this one lacked the value.
+        let has_lacked = (incarnation.since..incarnation.down).contains(&lacked);
+        let lacked = if has_lacked { lacked } else { 0 };
 
-    /// Returns the earliest and the latest time at which `value` can have reached `incarnation`.
-    fn bounds(
-        &self,
-        value: ValueId,
-        node: usize,
-        incarnation: &Incarnation,
-        sighting: &Sighting,
-    ) -> (Nanos, Nanos) {
-        let mut low = sighting.lacked.unwrap_or(0).max(incarnation.up);
-        let mut high = sighting.returned.map_or(Nanos::MAX, |read| read.completed);
-        let Some((delivered, was_delivered_earlier)) = self.delivery(value, node, incarnation)
-        else {
-            return (low, high);
+        let unanswered = &column.unanswered;
+        let count = unanswered.partition_point(|&end| end <= returned.min(incarnation.down));
+        let mut arrival = Arrival {
+            time: TimeRange::new(lacked.max(incarnation.up), returned),
+            may_have_kept: false,
+            unanswered: unanswered[..count].last().copied().unwrap_or(0),
+        };
+        let Some(messages) = self.messages else {
+            return arrival;
         };
 
-        let may_be_on_disk = was_delivered_earlier && sighting.lacked.is_none();
-        let held_since = match delivered.filter(|&time| time <= high) {
-            Some(time) => {
-                if !may_be_on_disk && !self.messages.is_some_and(Propagation::has_upper_bounds) {
-                    low = low.max(time);
-                }
-                // The reads overrule a message that did not leave the value on the node.
-                let is_lost = sighting.returned.is_none() && incarnation.down == Nanos::MAX;
-                if is_lost || sighting.lacked > Some(time) {
-                    return (low, high);
-                }
-                time.max(low)
-            }
+        let since = incarnation.since.max(column.incarnation_at(lacked).since);
+        let first_delivery = messages.delivery(value, node, 0);
+        let may_have_kept = !has_lacked && first_delivery.is_some_and(|time| time <= since);
+        let delivered = match messages.delivery(value, node, since) {
+            Some(time) if time <= returned => time,
             // The node returned the value although no message had brought it back, so it kept it.
-            None if may_be_on_disk && sighting.returned.is_some() => incarnation.up,
-            None => return (low, high),
+            _ if may_have_kept && returned < Nanos::MAX && messages.has_all_deliveries() => {
+                incarnation.up
+            }
+            _ => return arrival,
         };
 
-        // A node that refuses to answer may have the message, but it does not serve the value.
-        if sighting.returned.and_then(|read| read.unanswered) < Some(held_since) {
-            high = high.min(held_since);
+        let mut at_least = arrival.time.at_least;
+        if !messages.may_have_digests() {
+            at_least = at_least.max(delivered);
+            arrival.may_have_kept = may_have_kept;
         }
-        (low, high)
+
+        // The reads overrule a message that did not leave the value on the node. A node that refuses
+        // to answer may have the message, but it does not serve the value.
+        let is_lost = returned.min(incarnation.down) == Nanos::MAX;
+        let is_overruled =
+            is_lost || lacked > delivered + MAX_HANDLING_TIME || arrival.unanswered > delivered;
+        let at_most = if self.is_late || is_overruled {
+            returned
+        } else {
+            delivered
+        };
+        arrival.time = TimeRange::new(at_least, at_most);
+        arrival
+    }
+
+    /// Returns `true` if `node` has returned a value that it had still lacked well after its
+    /// delivery, or that no message had brought back after a restart.
+    fn has_late_value(&self, node: usize) -> bool {
+        let Some(messages) = self.messages else {
+            return false;
+        };
+        let column = &self.columns[node];
+        column.reads.iter().any(|Read { times, diff }| {
+            let since = column.incarnation_at(times.lacked).since;
+            let in_time = times.lacked.saturating_sub(MAX_HANDLING_TIME)..=times.returned;
+            diff.added.iter().any(|&value| {
+                let delivered = messages.delivery(value, node, since);
+                !delivered.is_some_and(|time| in_time.contains(&time))
+            })
+        })
     }
 }
 
-/// Returns what the `reads` of one incarnation show about each value. `next` is the node's first
-/// read after those. `is_present` has the contents of the node's previous read, and is updated.
-fn scan<'a>(
-    reads: &'a [Read<'a>],
-    next: Option<&'a Read<'a>>,
-    is_present: &mut [bool],
-) -> Vec<Sighting<'a>> {
-    let last_read = reads.last().map(|read| read.invoked);
-    let unseen = |was_present: bool| Sighting {
-        lacked: last_read,
-        returned: None,
-        is_new: !was_present,
-    };
-    let mut sightings: Vec<Sighting> = is_present.iter().map(|&each| unseen(each)).collect();
+impl Column<'_> {
+    /// Returns the incarnation that was running at `time`. The first one counts as the whole run.
+    fn incarnation_at(&self, time: Nanos) -> &Incarnation {
+        match self.incarnations.partition_point(|each| each.down <= time) {
+            0 => &WHOLE_RUN,
+            index => &self.incarnations[index],
+        }
+    }
+}
 
-    // Without a read of its own, the next read tells what the incarnation may have left on disk.
-    // That read belongs to a later incarnation, so it must not change `is_present` yet.
-    if let Some(first) = reads.first().or(next) {
-        let mut contents = is_present.to_vec();
-        apply(first.diff, &mut contents);
-        for (sighting, _) in sightings
-            .iter_mut()
-            .zip(contents)
-            .filter(|&(_, is_in)| is_in)
+fn columns<'a>(run: &'a FinishedRun, blame: &Blame) -> Vec<Column<'a>> {
+    let mut columns = Vec::new();
+    for (node, reads) in reads_by_node(&run.history).into_iter().enumerate() {
+        let joined = joining_time(run, node);
+        columns.push(Column {
+            reads,
+            sightings: Sightings::new(run.history.values.len()),
+            unanswered: Vec::new(),
+            incarnations: vec![Incarnation::new(joined, joined)],
+        });
+    }
+
+    for (index, operation) in run.history.completed() {
+        if operation.outcome != Outcome::Ok
+            && run.workload.role(operation) == Role::Read
+            && !blame.was_out_of_reach(index, operation)
         {
-            sighting.lacked = None;
-            sighting.returned = Some(first);
+            let column = &mut columns[operation.node];
+            column.unanswered.push(operation.end_time());
         }
     }
 
-    let mut previous = None;
-    for read in reads {
-        apply(read.diff, is_present);
-        for &value in &read.diff.added {
-            let sighting = &mut sightings[value as usize];
-            if sighting.returned.is_none() {
-                sighting.lacked = previous;
-                sighting.returned = Some(read);
-            }
+    for downtime in &run.downtimes {
+        let (start, end) = (downtime.start.nanos(), downtime.end.nanos());
+        let own = &mut columns[downtime.node].incarnations;
+        // Skip the further downtime of a node that went down again while it was starting.
+        if let Some(current) = own.last_mut().filter(|current| current.up <= start)
+            && end < Nanos::MAX
+        {
+            current.down = start;
+            own.push(Incarnation::new(start, end));
         }
-        previous = previous.max(Some(read.invoked));
     }
-    sightings
+    columns
 }
 
-fn apply(diff: &ReadDiff, contents: &mut [bool]) {
-    for &value in &diff.removed {
-        contents[value as usize] = false;
-    }
-    for &value in &diff.added {
-        contents[value as usize] = true;
+impl Incarnation {
+    fn new(since: Nanos, up: Nanos) -> Incarnation {
+        Incarnation {
+            since,
+            up,
+            down: Nanos::MAX,
+            first_read: Nanos::MAX,
+        }
     }
 }
 

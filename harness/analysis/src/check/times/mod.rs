@@ -1,25 +1,28 @@
-//! Measures the times that only the clients' reads and the deliveries of values reveal: the catch-up
-//! after each fault, `time.recovery`, and the upper ends of the stable latencies.
+//! Measures how long the values took to spread, and how long the nodes took to catch up after each
+//! fault.
 //!
-//! Such a time is a [`TimeRange`]. `arrivals` bounds when each node got each value, and the other
-//! times follow from those bounds.
+//! Such a time is a [`TimeRange`], unless the records prove it. `arrivals` bounds when each node got
+//! each value, and `spread` and `catch_up` take their times from those bounds.
 
 mod arrivals;
 mod blame;
 mod catch_up;
+mod spread;
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Metric, Nanos, Outcome, TimeRange, Verdict, set_full};
-use swelkie_engine::FinishedRun;
+use swelkie_checkers::set::Presence;
+use swelkie_checkers::{Metric, Nanos, Outcome, TimeRange, ValueId, Verdict};
+use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_protocol::Time;
 
 use super::Requirements;
 use super::metrics::has_finished_recovery;
-use crate::propagation::Propagation;
-use arrivals::{Arrival, Records};
+use crate::propagation::{AddedValues, Propagation};
+use arrivals::{Arrival, Table};
 use catch_up::CatchUps;
 
 pub(super) use blame::Blame;
+pub(super) use spread::TimeToAll;
 
 /// The reason why a time is known only as a range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,8 +32,23 @@ pub(super) enum Blur {
     /// The clients did not read, or read too rarely, after the time limit.
     #[default]
     AfterLoad,
-    /// A node answered reads late or not at all.
+    /// A node refused a read, or let it time out.
     Unanswered,
+}
+
+impl Blur {
+    /// Returns the main reason why the time of `arrival` is not exact, if it is not.
+    fn of(run: &FinishedRun, arrival: &Arrival) -> Blur {
+        let time = arrival.time;
+        let end_of_load = run.load_period().map_or(0, |period| period.end.nanos());
+        if arrival.unanswered > time.at_least {
+            Blur::Unanswered
+        } else if time.at_least.midpoint(time.upper()) > end_of_load {
+            Blur::AfterLoad
+        } else {
+            Blur::RareReads
+        }
+    }
 }
 
 /// What [`measure`] has found besides the metrics.
@@ -40,11 +58,11 @@ pub(super) struct Times {
     pub catch_ups: Vec<(usize, TimeRange)>,
     /// The reason for the upper end of `time.recovery`.
     pub recovery_blur: Blur,
-    /// The reason for the widest range of a stable latency, apart from the gap between reads.
-    pub latency_blur: Blur,
+    /// The values that reached all nodes.
+    pub values: Vec<TimeToAll>,
 }
 
-/// Sets `time.recovery` in `found`, and turns its stable latencies into ranges.
+/// Sets `time.recovery` and the times of the values in `found`.
 pub(super) fn measure(
     run: &FinishedRun,
     requirements: &Requirements,
@@ -55,20 +73,19 @@ pub(super) fn measure(
     let mut catch_ups = CatchUps::new(run);
     add_restarts(run, blame, &mut catch_ups);
 
+    let has_values = !found.whereabouts.is_empty();
     let mut times = Times::default();
-    let recovery = if found.whereabouts.is_empty() {
-        // Other workloads show only in their final reads whether the nodes have caught up.
-        time_until_final_reads(run).map(|time| {
-            catch_ups
-                .longest()
-                .map_or(time, |restart| time.max(restart))
-        })
-    } else {
+    if has_values {
         times = follow_values(run, requirements, propagation, blame, &mut catch_ups, found);
+    }
+
+    let longest = catch_ups.longest();
+    let recovery = if has_values {
         // A run in which some node never caught up has no such time.
-        catch_ups
-            .longest()
-            .filter(|time| time.at_most.is_some() && has_finished_recovery(run))
+        longest.filter(|time| time.at_most.is_some() && has_finished_recovery(run))
+    } else {
+        // Other workloads show only in their final reads whether the nodes have caught up.
+        time_until_final_reads(run).map(|time| longest.map_or(time, |restart| time.max(restart)))
     };
     if let Some(recovery) = recovery {
         found.metrics.set("time.recovery", Metric::within(recovery));
@@ -81,7 +98,8 @@ pub(super) fn measure(
 fn add_restarts(run: &FinishedRun, blame: &Blame, catch_ups: &mut CatchUps) {
     let mut reads = vec![Vec::new(); run.nodes.len()];
     for read in &run.history.operations {
-        if run.workload.role(read) == Role::Read && blame.is_own_doing(read) {
+        let is_telling = blame.is_own_doing(read);
+        if is_telling && run.workload.role(read) == Role::Read {
             reads[read.node].push(read);
         }
     }
@@ -106,7 +124,7 @@ fn time_until_final_reads(run: &FinishedRun) -> Option<TimeRange> {
     Some(TimeRange::new(behind - healed, recovered - healed))
 }
 
-/// Adds the arrivals of all values to `catch_ups`, and bounds the stable latencies in `found`.
+/// Adds the arrivals of all values to `catch_ups`, and sets the times of the values in `found`.
 fn follow_values(
     run: &FinishedRun,
     requirements: &Requirements,
@@ -115,56 +133,42 @@ fn follow_values(
     catch_ups: &mut CatchUps,
     found: &mut Verdict,
 ) -> Times {
-    // Only reads confirm that a node serves what was delivered to it, so each node needs a client.
-    let has_reads = !requirements.has_node_without_client;
-    let records = Records {
-        run,
-        whereabouts: &found.whereabouts,
-        blame,
-        messages: propagation.filter(|paths| has_reads && paths.has_reliable_deliveries()),
-        end_of_load: run.load_period().map_or(0, |period| period.end.nanos()),
-    };
+    let added = AddedValues::from_history(&run.history);
 
     let mut longest_recovery = (0, Blur::default());
-    let mut longest_doubt = (0, Blur::default());
-    let mut last_doubts = vec![0; run.history.values.len()];
-    records.for_each_incarnation(|arrivals| {
-        for arrival in arrivals {
-            if let Some(acked) = arrival.add.acked {
-                let at_most = catch_ups.add(arrival.node, acked.max(arrival.since), arrival.time);
-                longest_recovery = longest_recovery.max((at_most, arrival.blur));
+    let table = Table::build(run, blame, propagation, |node, incarnation, arrival_of| {
+        if !run.history.nodes[node].checked {
+            return;
+        }
+        for value in 0..run.history.values.len() as ValueId {
+            if let Some(acked) = added.add_times(value).and_then(|add| add.acked)
+                && acked < incarnation.down
+                && found.whereabouts.get(value, node) != Presence::NotRequired
+            {
+                let arrival = arrival_of(value);
+                let at_least = if arrival.may_have_kept {
+                    0
+                } else {
+                    arrival.time.at_least
+                };
+                let down = incarnation.down;
+                let until = TimeRange::new(at_least.min(down), arrival.time.upper().min(down));
+                let at_most = catch_ups.add(node, acked.max(incarnation.since), until);
+                if at_most > longest_recovery.0 {
+                    longest_recovery = (at_most, Blur::of(run, &arrival));
+                }
             }
-
-            let doubt = last_doubt(run, blame, arrival);
-            longest_doubt =
-                longest_doubt.max((doubt.saturating_sub(arrival.add.invoked), arrival.blur));
-            let latest = &mut last_doubts[arrival.value as usize];
-            *latest = doubt.max(*latest);
         }
     });
 
-    let gap = match set_full::read_gap(run.workload.name(), &found.metrics) {
-        Some(gap) if has_reads => gap,
-        _ => Nanos::MAX,
+    // A run that has stopped at a violation has not waited for its values to spread.
+    let values = match run.end_reason {
+        EndReason::SafetyViolated => Vec::new(),
+        _ => spread::measure(run, requirements, &table, &added, found),
     };
-    set_full::bound_latencies(found, gap, |value| last_doubts[value as usize]);
-
     Times {
         catch_ups: catch_ups.of_faults().collect(),
         recovery_blur: longest_recovery.1,
-        latency_blur: longest_doubt.1,
+        values,
     }
-}
-
-/// Returns the latest time at which the node may have lacked the value of `arrival` without a read
-/// showing it, or 0 if the reads were as they are in Maelstrom.
-///
-/// Maelstrom stops reading at the time limit too. Without faults, the values before that moment
-/// show what its last ones would, so the challenges' limits are set for such a measurement.
-fn last_doubt(run: &FinishedRun, blame: &Blame, arrival: &Arrival) -> Nanos {
-    let latest = arrival.time.upper();
-    let may_be_delayed =
-        run.operations_until.is_some() || blame.was_disturbed(arrival.add.invoked, latest);
-    let unobserved = (arrival.is_unobserved && may_be_delayed).then_some(latest);
-    unobserved.max(arrival.unanswered).unwrap_or(0)
 }

@@ -1,6 +1,6 @@
 //! Tests of first arrivals and propagation metrics.
 
-use swelkie_checkers::{Metric, Metrics, StaleRead};
+use swelkie_checkers::{Metric, Metrics, Nanos, StaleRead};
 use swelkie_engine::{DropReason, Journal, JournalConfig};
 use swelkie_protocol::{Body, NodeId, Time};
 use swelkie_store::metric_catalog;
@@ -32,8 +32,13 @@ fn flood() -> Run {
 fn metrics(run: &Run) -> Metrics {
     let mut metrics = Metrics::default();
     run.analyze()
-        .set_metrics(&run.all_present(), None, "broadcast", &mut metrics);
+        .set_metrics(&run.all_present(), "broadcast", &mut metrics);
     metrics
+}
+
+fn time_to_deliver(run: &Run) -> Option<Nanos> {
+    run.analyze()
+        .time_to_deliver(run.value("17"), &run.all_present())
 }
 
 fn metric(metrics: &Metrics, name: &str) -> f64 {
@@ -59,17 +64,10 @@ fn first_delivery_is_the_arrival() {
 #[test]
 fn measures_time_and_hops_from_the_client() {
     let metrics = metrics(&flood());
-    assert_eq!(metric(&metrics, "reached-all"), 1.0);
-    assert_eq!(metric(&metrics, "time-to-all.max"), 200.0);
-    assert_eq!(metric(&metrics, "time-to-90%.p50"), 200.0);
-    assert_eq!(metric(&metrics, "time-to-node.p50"), 100.0);
+    assert_eq!(time_to_deliver(&flood()), Some(ms(200)));
     assert_eq!(metric(&metrics, "hops.p50"), 1.0);
     assert_eq!(metric(&metrics, "hops.max"), 2.0);
     assert_eq!(metric(&metrics, "redundant-deliveries"), 0.0);
-    assert!(matches!(
-        metrics.get("broadcast.propagation.time-to-all.p99"),
-        Some(Metric::Duration(_))
-    ));
 }
 
 #[test]
@@ -80,18 +78,16 @@ fn metric_names_match_reported_metrics() {
     for (name, &metric) in &metrics.0 {
         assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
     }
-    // Three times with all their quantiles, three counts and one mean.
-    assert_eq!(metrics.0.len(), 3 * Metrics::QUANTILES.len() + 4);
+    assert_eq!(metrics.0.len(), 3);
 }
 
 #[test]
 fn unchecked_nodes_need_not_be_reached() {
     let mut run = flood();
     run.journal.truncate(run.journal.find(r#""id":4"#).unwrap());
-    assert_eq!(metric(&metrics(&run), "reached-all"), 0.0);
+    assert_eq!(time_to_deliver(&run), None);
     run.history.nodes[2].checked = false;
-    assert_eq!(metric(&metrics(&run), "reached-all"), 1.0);
-    assert_eq!(metric(&metrics(&run), "time-to-all.max"), 100.0);
+    assert_eq!(time_to_deliver(&run), Some(ms(100)));
 }
 
 #[test]

@@ -71,9 +71,20 @@ fn node_that_drops_a_value_has_still_received_it() {
 #[test]
 fn forgotten_value_is_timed_by_the_delivery_that_brought_it_back() {
     let run = run([SYNC, SYNC], &[(110, &[0, 1]), (150, &[0]), (250, &[0, 1])]);
-    let times = [0, 1].map(|value| run.analyze().time_to_all(value, &run.all_present()));
+    let times = [0, 1].map(|value| run.analyze().time_to_deliver(value, &run.all_present()));
     assert_eq!(times, [Some(ms(100)), Some(ms(200))]);
     assert!(run.analyze().source().corrected);
+}
+
+#[test]
+fn read_that_overtakes_a_delivery_shows_no_loss() {
+    let mut run = run([SYNC, SYNC], &[(105, &[]), (250, &[0, 1])]);
+    assert_eq!(run.analyze().delivery(0, 1, 0), Some(ms(100)));
+
+    // After a longer time, the second message counts for the path. The first remains a lower end.
+    run.history.operations[2].invoked = ms(150);
+    assert_eq!(run.first_arrivals("0"), [Some(0), Some(200)]);
+    assert_eq!(run.analyze().delivery(0, 1, 0), Some(ms(100)));
 }
 
 #[test]

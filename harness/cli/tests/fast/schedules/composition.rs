@@ -94,7 +94,7 @@ fn overlapping_pauses_keep_node_paused() {
     );
     assert_eq!(
         fault_notes(fault(&report, "second")),
-        ["no effect on n3: it was already paused"]
+        ["kept n3 from running for longer"]
     );
 }
 

@@ -170,13 +170,14 @@ function readOperations(file, header) {
 }
 
 function readPropagation(file, header) {
-  const { exact, ambiguous, carriers, drops_complete: complete, has_manifest: hasManifest, recipients, timing, doubt } = header.propagation;
+  const { exact, ambiguous, carriers, drops_complete: complete, has_manifest: hasManifest, recipients, timing, has_exact_times: hasExactTimes, doubt } = header.propagation;
   return {
     exact,
     ambiguous,
     carriers,
     recipients,
     timing,
+    hasExactTimes,
     doubt,
     ...readValues(file, header),
     arrivals: readArrivals(file, endpointArrayType(header)),

@@ -97,9 +97,9 @@ export function pathPanel(run, path) {
   const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
   const sentence = (start, nodes, style) => (nodes.length > 0 ? build("p", { class: style }, `${start} ${names(nodes)}.`) : null);
   // Omit the duration if the run missed a limit on stable latency. The report then already shows a
-  // duration, which was measured differently, by reads.
+  // duration, which was measured differently, by reads. Also omit it if the deliveries do not prove it.
   const hasFigure = run.latencyLimits.some((limit) => limit.from_acknowledgment);
-  const duration = hasFigure || !run.propagation.timing ? "" : ` after ${formatDuration(time)}`;
+  const duration = hasFigure || !run.propagation.hasExactTimes ? "" : ` after ${formatDuration(time)}`;
   return build(
     "section",
     { class: "path", "aria-label": `Path of value ${text}` },

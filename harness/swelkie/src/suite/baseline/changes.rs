@@ -92,7 +92,11 @@ pub(in crate::suite) fn compare_test(
         Some(_) => relative_limits(&test.spec)
             .map(|limit| limit.name().to_owned())
             .collect(),
-        None => shown_metrics(&test.spec),
+        None => shown_metrics(
+            &test.spec,
+            test.spec.maelstrom_timing == Some(true)
+                || new.runs.iter().any(RunFigures::has_only_stable_latency),
+        ),
     };
     for name in names.iter().unique() {
         let Some(mut figure) = compare_figure(name, test, [&old, &new], changes.has_other_recovery)
@@ -126,7 +130,8 @@ fn compare_figure(
     let mut pairs = old.runs.iter().zip(&new.runs);
     let has_gaps =
         pairs.any(|(old, new)| old.figures.get(name).is_some() != new.figures.get(name).is_some());
-    let trend = if has_gaps || (depends_on_recovery && has_other_recovery) {
+    let is_measured_differently = depends_on_recovery && has_other_recovery;
+    let trend = if has_gaps || is_measured_differently {
         Trend::NotComparable
     } else {
         judge::trend(name, better(name, test), [old, new], Occasion::Different)
@@ -147,10 +152,16 @@ fn compare_figure(
 
 /// Returns the direction in which the metric `name` improves, if the catalog or the limits tell.
 fn better(name: &str, test: &TestCase) -> Option<Direction> {
+    // A time for which the catalog has no direction can fall although the nodes have not improved.
+    let description = describe(name);
+    if description.better.is_some() || description.kind == MetricKind::Duration {
+        return description.better;
+    }
+
     let limits = test.spec.assertions().iter();
     let own_limits = limits.filter(|limit| limit.name() == name);
     let mut directions = own_limits.filter_map(Assertion::direction);
-    describe(name).better.or(directions.all_equal_value().ok())
+    directions.all_equal_value().ok()
 }
 
 /// Returns the bounds on a time that is not exact.

@@ -135,7 +135,7 @@ fn read(path: &Path) -> Result<Baseline, Reason> {
         test.runs.retain(|run| run.validity.is_some());
         test.runs.sort_by_key(|run| (run.seed, run.repetition));
         for run in &mut test.runs {
-            run.migrate(test.spec.workload());
+            run.remove_outdated();
         }
     }
     let runs = || baseline.tests.iter().flat_map(|test| &test.runs);

@@ -15,7 +15,7 @@ use swelkie_protocol::units::{parse_duration, parse_percent, percent};
 
 use super::choice::beats;
 use super::contender::{Contender, Spread};
-use super::latency::{LatencySource, MEDIAN};
+use super::latency::{Latency, MEDIAN};
 use super::{Ranking, RankingMetric};
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::{Setting, TestCase};
@@ -160,7 +160,7 @@ impl Ranking<'_> {
             };
             panels.push(Panel {
                 title: title.to_owned(),
-                y_label: format!("{}{unit}", metric.noun(self.source)),
+                y_label: format!("{}{unit}", metric.noun(self.latency)),
                 lines: self.lines(axis, 1.0, |node| node.measure(metric)),
                 limit: None,
             });
@@ -239,14 +239,14 @@ impl Ranking<'_> {
             });
         }
         tradeoffs.push(Tradeoff {
-            title: if self.source == LatencySource::Operations {
+            title: if self.latency == Latency::TimeToReply {
                 "Latency against cost, for the operations that succeeded"
             } else {
                 "Latency against cost, for the values that reached all nodes"
             },
             axes: [
                 self.cost_unit().to_owned(),
-                format!("{} in ms", self.source.label(MEDIAN)),
+                format!("{} in ms", self.latency.label(MEDIAN)),
             ],
             contenders: self.contenders(RankingMetric::MedianLatency, |node| {
                 let spread = node.measure(RankingMetric::MedianLatency)?;

@@ -17,7 +17,7 @@ use super::choice::{Choice, compare_scores, leaders};
 use super::contender::{Contender, ContenderOutcome};
 use super::latency::{MAX, MEDIAN};
 use super::table::format_operations;
-use super::{LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
+use super::{Latency, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
 use crate::suite::Counts;
 
 /// The maximum number of contenders that a sentence names in one list.
@@ -227,7 +227,7 @@ impl Writer<'_> {
         let mut claim = format!(
             "{} {verb} unbeaten on messages and {}",
             list(&names, MAX_UNBEATEN),
-            self.choice.second_metric.noun(ranking.source)
+            self.choice.second_metric.noun(ranking.latency)
         );
         if self.choice.eligible.len() < ranking.contenders.len() {
             claim += &format!(" among the {contenders}");
@@ -274,7 +274,6 @@ impl Writer<'_> {
 
     /// States what `node` achieved, and what that cost.
     fn describe_achievement(&self, subject: &str, node: &Contender) -> String {
-        let source = self.ranking.source;
         let mut costs = Vec::new();
         if let Some((messages, unit)) = self.messages(node) {
             let messages = quantity(messages, "message", "messages");
@@ -284,7 +283,8 @@ impl Writer<'_> {
             && latency.is_known()
         {
             let latency = RankingMetric::MedianLatency.format(latency.mean);
-            costs.push(format!("a {} of {latency}", source.label(MEDIAN)));
+            let label = self.ranking.latency.label(MEDIAN);
+            costs.push(format!("a {label} of {latency}"));
         }
 
         let mut sentence = format!("{subject} {}", describe_reach(&[node]));
@@ -338,20 +338,20 @@ impl Writer<'_> {
                 }
                 _ if !are_close(leaders, metric) => {
                     if leaders.len() == nodes.len() {
-                        open.push(metric.noun(self.ranking.source));
+                        open.push(metric.noun(self.ranking.latency));
                     } else {
                         doubts.push(format!(
                             "there are too few runs to tell which of {} leads in {}",
                             self.names(leaders),
-                            metric.noun(self.ranking.source)
+                            metric.noun(self.ranking.latency)
                         ));
                     }
                 }
-                _ if leaders.len() == nodes.len() => tied.push(metric.noun(self.ranking.source)),
+                _ if leaders.len() == nodes.len() => tied.push(metric.noun(self.ranking.latency)),
                 _ => clauses.push(format!(
                     "{} share the lead in {}",
                     self.names(leaders),
-                    metric.noun(self.ranking.source)
+                    metric.noun(self.ranking.latency)
                 )),
             }
         }
@@ -391,7 +391,7 @@ impl Writer<'_> {
 
     /// Says that `node` is the best by `metric`, as the predicate of a sentence.
     fn describe_best(&self, node: &Contender, metric: RankingMetric) -> Option<String> {
-        let noun = metric.noun(self.ranking.source);
+        let noun = metric.noun(self.ranking.latency);
         let value = metric.format(node.measure(metric)?.mean);
         Some(match metric {
             RankingMetric::Messages => {
@@ -558,11 +558,11 @@ impl Writer<'_> {
 }
 
 impl RankingMetric {
-    pub(super) fn noun(self, source: LatencySource) -> String {
+    pub(super) fn noun(self, latency: Latency) -> String {
         match self {
             RankingMetric::Messages => "messages".to_owned(),
-            RankingMetric::MedianLatency => source.label(MEDIAN),
-            RankingMetric::MaxLatency => source.label(MAX),
+            RankingMetric::MedianLatency => latency.label(MEDIAN),
+            RankingMetric::MaxLatency => latency.label(MAX),
             RankingMetric::Bytes => "bytes".to_owned(),
             RankingMetric::Lost => "number of lost values".to_owned(),
         }

@@ -9,7 +9,7 @@ use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
 use super::RankingMetric;
-use super::latency::{LatencySource, MAX, MEDIAN};
+use super::latency::{Latency, MAX, MEDIAN};
 use crate::suite::figures::{RunFigures, select_figures};
 use crate::suite::judge::{self, Occasion, Sample};
 use crate::suite::{RunResult, RunStatus, TestCase, TestResults};
@@ -41,12 +41,12 @@ struct Figure {
 }
 
 impl<'a> Contender<'a> {
-    /// Measures the contender of `results`, with latencies from `source`.
-    pub(super) fn new(results: &TestResults<'a>, source: LatencySource) -> Contender<'a> {
+    /// Measures the contender of `results`, which is ranked by this `latency`.
+    pub(super) fn new(results: &TestResults<'a>, latency: Latency) -> Contender<'a> {
         let TestResults { test, runs, .. } = *results;
         let workload = test.spec.workload();
-        let median = source.metric_name(workload, MEDIAN);
-        let max = source.metric_name(workload, MAX);
+        let median = latency.metric_name(workload, MEDIAN);
+        let max = latency.metric_name(workload, MAX);
         let lost = format!("{workload}.anomalies.lost");
 
         let mut measured = Vec::new();
@@ -57,8 +57,8 @@ impl<'a> Contender<'a> {
             };
             own.figures = select_figures(report, &test.spec);
             for (name, figure) in [
-                (&median, source.figure(report, None, MEDIAN)),
-                (&max, source.figure(report, None, MAX)),
+                (&median, latency.figure(report, None, MEDIAN)),
+                (&max, latency.figure(report, None, MAX)),
                 (&lost, report.metrics.get(&lost)),
             ] {
                 own.figures.0.remove(name);

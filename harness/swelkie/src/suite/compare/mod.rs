@@ -27,7 +27,7 @@ use swelkie_store::ExitStatus;
 
 use self::choice::compare_scores;
 use self::contender::{Contender, Spread};
-use self::latency::{LatencySource, MEDIAN};
+use self::latency::{Latency, MEDIAN};
 use super::{Counts, Results, RunResult, TestCase};
 
 pub use confirmation::Confirmation;
@@ -121,7 +121,7 @@ pub struct Ranking<'a> {
     confirmations: Vec<Confirmation>,
     metric: RankingMetric,
     kind: RankingKind,
-    source: LatencySource,
+    latency: Latency,
     /// `true` if some contenders come from `--vary`.
     is_varied: bool,
     /// `true` if some contenders are simulated.
@@ -137,9 +137,12 @@ impl<'a> Ranking<'a> {
     /// [`reports`](super::SuiteLimits::reports).
     #[must_use]
     pub fn new(results: Results<'a>, metric: RankingMetric, kind: RankingKind) -> Ranking<'a> {
-        let source = LatencySource::choose(&results.tests);
+        let latency = results
+            .suite
+            .first()
+            .map_or(Latency::TimeToReply, |test| Latency::of(&test.spec));
         let tests = results.tests.iter();
-        let contenders: Vec<Contender> = tests.map(|test| Contender::new(test, source)).collect();
+        let contenders: Vec<Contender> = tests.map(|test| Contender::new(test, latency)).collect();
 
         let is_varied = results.suite.iter().any(|test| !test.settings.is_empty());
         let is_uniform = is_varied && contenders.iter().all(|node| node.left_topology);
@@ -153,7 +156,7 @@ impl<'a> Ranking<'a> {
             confirmations: Vec::new(),
             metric,
             kind,
-            source,
+            latency,
             is_varied,
         };
         ranking.sort();
@@ -243,7 +246,7 @@ impl<'a> Ranking<'a> {
         let nodes = self.contenders.iter().map(|node| {
             let settings = node.test.settings.iter();
             let settings = settings.map(|each| (each.parameter.clone(), json!(each.value)));
-            let mut fields = Map::from_iter(fields(node, self.source));
+            let mut fields = Map::from_iter(fields(node, self.latency));
             fields.insert("confirmed".to_owned(), self.confirmed_field(node));
             fields.insert("settings".to_owned(), Value::Object(settings.collect()));
             fields
@@ -265,7 +268,7 @@ impl<'a> Ranking<'a> {
         let settings = self.results.suite.iter().flat_map(|test| &test.settings);
         let parameters: Vec<&String> = settings.map(|each| &each.parameter).unique().collect();
         for (index, node) in self.contenders.iter().enumerate() {
-            let mut row = fields(node, self.source);
+            let mut row = fields(node, self.latency);
             row.push(("confirmed".to_owned(), self.confirmed_field(node)));
             row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
             let settings: Vec<(String, Value)> = parameters
@@ -350,7 +353,7 @@ fn registry_entry(test: &TestCase) -> Option<&NodeEntry> {
 }
 
 /// Returns the names and values of the fields that describe a node in JSON and CSV.
-fn fields(node: &Contender, source: LatencySource) -> Vec<(String, Value)> {
+fn fields(node: &Contender, latency: Latency) -> Vec<(String, Value)> {
     let counts = Counts::from_runs(node.runs);
     let verdicts = node
         .runs
@@ -371,15 +374,18 @@ fn fields(node: &Contender, source: LatencySource) -> Vec<(String, Value)> {
     fields.extend(spread_fields("reached_all", node.reach()));
     fields.extend(spread_fields("msgs_per_value", node.messages_per_value));
 
-    let source = match source {
-        LatencySource::Reads => "reads",
-        LatencySource::Messages => "messages",
-        LatencySource::Operations => "operations",
+    let mut runs = node.sample.runs.iter();
+    let has_ranges =
+        runs.any(|run| run.has_followed_values(node.test.spec.workload()) == Some(false));
+    let source = match latency {
+        Latency::TimeToAll if has_ranges => "reads",
+        Latency::TimeToAll => "messages",
+        Latency::TimeToReply => "operations",
     };
     fields.push(("latency_source".to_owned(), json!(source)));
     fields.push(("ignores_topology".to_owned(), json!(node.left_topology)));
 
-    let time_to_reply = LatencySource::Operations.spread(node.runs, None, MEDIAN);
+    let time_to_reply = Latency::TimeToReply.spread(node.runs, None, MEDIAN);
     fields.extend(spread_fields("ok_ops", node.successful_operations()));
     fields.extend(spread_fields("op_latency", time_to_reply));
     fields

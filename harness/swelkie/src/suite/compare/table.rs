@@ -9,7 +9,7 @@ use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
-use super::latency::{LatencySource, MAX, MEDIAN, Obstacle};
+use super::latency::{Latency, MAX, MEDIAN};
 use super::{Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::table::Table;
@@ -75,32 +75,32 @@ impl Figure {
     }
 
     /// Returns the title of the column, in two lines. That of one of the `limits` has more.
-    fn title(self, source: LatencySource, limits: &[TrackedMetric]) -> String {
+    fn title(self, latency: Latency, limits: &[TrackedMetric]) -> String {
         let title = match self {
             Figure::Limit(index) => return limit_title(&limits[index]),
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
             Figure::MessagesPerValue => "messages\nper value",
             Figure::Metric(RankingMetric::MedianLatency) => {
-                return two_lines(&source.label(MEDIAN));
+                return two_lines(&latency.label(MEDIAN));
             }
-            Figure::Metric(RankingMetric::MaxLatency) => return two_lines(&source.label(MAX)),
+            Figure::Metric(RankingMetric::MaxLatency) => return two_lines(&latency.label(MAX)),
             Figure::Priority(Priority::Urgent) => "median,\nurgent",
             Figure::Priority(Priority::Normal) => "median,\nnormal",
             Figure::Priority(Priority::Bulk) => "median,\nbulk",
             Figure::Metric(RankingMetric::Bytes) => "bytes\nper op",
             Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
             Figure::Successes => "ok\nops",
-            Figure::OperationLatency => return two_lines(&LatencySource::Operations.label(MEDIAN)),
+            Figure::OperationLatency => return two_lines(&Latency::TimeToReply.label(MEDIAN)),
         };
         title.to_owned()
     }
 
     /// Returns the cell of `node`, or `None` if nothing was measured.
-    fn cell(self, node: &Contender, medium: Medium, source: LatencySource) -> Option<String> {
+    fn cell(self, node: &Contender, medium: Medium, latency: Latency) -> Option<String> {
         let (metric, spread) = match self {
             Figure::Metric(metric) => (metric, node.measure(metric)?),
             Figure::Priority(priority) => {
-                let spread = source.spread(node.runs, Some(priority), MEDIAN)?;
+                let spread = latency.spread(node.runs, Some(priority), MEDIAN)?;
                 (RankingMetric::MedianLatency, spread)
             }
             Figure::MessagesPerValue => (RankingMetric::Messages, node.messages_per_value?),
@@ -112,9 +112,9 @@ impl Figure {
                 return Some(with_range(format_operations(mean.as_f64()), range, medium));
             }
             // The column of the median latency already shows this figure.
-            Figure::OperationLatency if source == LatencySource::Operations => return None,
+            Figure::OperationLatency if latency == Latency::TimeToReply => return None,
             Figure::OperationLatency => {
-                let spread = LatencySource::Operations.spread(node.runs, None, MEDIAN)?;
+                let spread = Latency::TimeToReply.spread(node.runs, None, MEDIAN)?;
                 (RankingMetric::MedianLatency, spread)
             }
         };
@@ -155,7 +155,7 @@ impl Ranking<'_> {
             operations.into_iter().partition(|figure| {
                 let nodes = self.contenders.iter();
                 nodes
-                    .map(|node| figure.cell(node, Medium::Terminal, self.source))
+                    .map(|node| figure.cell(node, Medium::Terminal, self.latency))
                     .all_equal()
             });
         let uniform = expendable.clone();
@@ -206,8 +206,8 @@ impl Ranking<'_> {
 
         let mut shared = Vec::new();
         for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
-            let cell = figure.cell(&self.contenders[0], Medium::Terminal, self.source);
-            let title = figure.title(self.source, &[]).replace('\n', " ");
+            let cell = figure.cell(&self.contenders[0], Medium::Terminal, self.latency);
+            let title = figure.title(self.latency, &[]).replace('\n', " ");
             shared.extend(cell.map(|cell| format!("{title} {cell}")));
         }
         if !shared.is_empty() {
@@ -236,7 +236,7 @@ impl Ranking<'_> {
             .filter(|figure| {
                 nodes
                     .iter()
-                    .any(|node| figure.cell(node, medium, self.source).is_some())
+                    .any(|node| figure.cell(node, medium, self.latency).is_some())
             })
             .collect();
 
@@ -261,7 +261,7 @@ impl Ranking<'_> {
             for figure in &figures {
                 row.push(
                     figure
-                        .cell(node, medium, self.source)
+                        .cell(node, medium, self.latency)
                         .unwrap_or_else(|| "–".to_owned()),
                 );
             }
@@ -275,7 +275,7 @@ impl Ranking<'_> {
         let limits = self.limits();
         let titles: Vec<String> = figures
             .iter()
-            .map(|figure| figure.title(self.source, &limits))
+            .map(|figure| figure.title(self.latency, &limits))
             .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(labels, &titles, &rows);
@@ -338,13 +338,12 @@ impl Ranking<'_> {
             .iter()
             .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))
         {
-            table.note(match self.source {
-                LatencySource::Reads => "stable latency: the time for which reads still lacked a value; lost values are left out",
-                LatencySource::Messages => "time to all nodes: until messages had delivered a value everywhere; lost values are left out",
-                LatencySource::Operations => "time to reply: from a request to its successful reply",
+            table.note(match self.latency {
+                Latency::TimeToAll => "time to all nodes: from a request until every node had its value; lost values are left out",
+                Latency::TimeToReply => "time to reply: from a request to its successful reply",
             });
         }
-        self.note_missing_latencies(table);
+        self.note_ranges(table);
         if self.marks_topology && nodes.iter().any(|node| node.left_topology) {
             table.note(
                 "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
@@ -352,56 +351,28 @@ impl Ranking<'_> {
         }
     }
 
-    fn note_missing_latencies(&self, table: &mut Table) {
-        let nodes = &self.contenders;
-        for (obstacle, reason) in [
-            (Obstacle::NoMessages, "--no-messages is set"),
-            (
-                Obstacle::NoRoutes,
-                "the messages do not show how values spread",
-            ),
-            (Obstacle::RareReads, "clients read too rarely; raise --rate"),
-            (
-                Obstacle::ShortLoad,
-                "the runs were too short; raise --time-limit",
-            ),
-            (
-                Obstacle::MissingReads,
-                "reads were unanswered, or stopped while values were delayed",
-            ),
-            (
-                Obstacle::Timeouts,
-                "requests timed out; raise --rpc-timeout",
-            ),
-        ] {
-            let affected = nodes.iter().filter(|node| {
-                self.source
-                    .obstacles(node.runs)
-                    .any(|other| other == obstacle)
-            });
-            let names: Vec<String> = affected.map(|node| self.label(node)).collect();
-            if !names.is_empty() {
-                let names = list(&names, MAX_NAMED);
-                table.note(&format!("no exact latencies for {names}, because {reason}"));
-            }
+    /// Names the contenders whose latency is a range, and says what narrows it.
+    fn note_ranges(&self, table: &mut Table) {
+        let inexact = self.contenders.iter().filter(|node| {
+            let max = node.measure(RankingMetric::MaxLatency);
+            let median = node.measure(RankingMetric::MedianLatency);
+            max.into_iter()
+                .chain(median)
+                .any(|spread| spread.exact().is_none())
+        });
+        let names: Vec<String> = inexact.map(|node| self.label(node)).collect();
+        if names.is_empty() {
+            return;
         }
 
-        // Reads stand in for the messages, provided that they can measure every contender.
-        let has_obstacle = |source: LatencySource, obstacle| {
-            nodes
-                .iter()
-                .any(|node| source.obstacles(node.runs).any(|other| other == obstacle))
+        let reason = match self.latency {
+            Latency::TimeToAll => {
+                "only the reads show when values arrived; raise --rate, and pass --recovery-frequent"
+            }
+            Latency::TimeToReply => "requests timed out; raise --rpc-timeout",
         };
-        if has_obstacle(self.source, Obstacle::NoRoutes) {
-            let flag = if has_obstacle(LatencySource::Reads, Obstacle::RareReads) {
-                "--rate"
-            } else {
-                "--time-limit"
-            };
-            table.note(&format!(
-                "to measure latencies by the clients' reads instead, raise {flag}"
-            ));
-        }
+        let names = list(&names, MAX_NAMED);
+        table.note(&format!("no exact latencies for {names}, because {reason}"));
     }
 }
 
