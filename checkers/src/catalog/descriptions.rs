@@ -61,7 +61,7 @@ pub const TIME_TO_ALL: Description = time("*.propagation.time-to-all.*")
 /// The time from a request to its reply.
 pub const TIME_TO_REPLY: Description = reply("ops.latency.*").label("time to reply");
 /// The longest time that the nodes took to catch up after a fault, or after the last operation.
-pub const RECOVERY_TIME: Description = time("time.recovery").source(Source::Reads).since(1);
+pub const RECOVERY_TIME: Description = time("time.recovery").source(Source::Reads).since(2);
 /// The time from the end of all faults until an operation succeeded.
 pub const FIRST_SUCCESS: Description = time("time.first-success").source(Source::Reads).since(1);
 

@@ -39,22 +39,16 @@ pub enum Action {
 }
 
 impl Action {
-    /// Returns `true` if the action lets no message through, as opposed to disturbing some.
+    /// Returns `true` if the action lets no message over its links, as opposed to disturbing some.
     #[must_use]
-    pub fn is_blocking(&self) -> bool {
-        match self {
-            Action::Link { fault, .. } => {
-                matches!(
-                    fault,
-                    LinkFault::Partition | LinkFault::Hold | LinkFault::Loss(1.0..)
-                )
+    pub fn cuts_links(&self) -> bool {
+        matches!(
+            self,
+            Action::Link {
+                fault: LinkFault::Partition | LinkFault::Hold | LinkFault::Loss(1.0..),
+                ..
             }
-            Action::Process { fault, .. } => !matches!(
-                fault,
-                ProcessFault::Clock { .. } | ProcessFault::DiskError(_) | ProcessFault::Corrupt(_)
-            ),
-            Action::Operator { .. } => false,
-        }
+        )
     }
 
     /// Returns `true` if the action is a power failure, which may undo unsynced changes.

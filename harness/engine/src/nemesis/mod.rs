@@ -110,7 +110,7 @@ impl Activation {
             record: FaultRecord {
                 origin: fault.origin,
                 index,
-                is_blocking: fault.action.is_blocking(),
+                cuts_links: fault.action.cuts_links(),
                 optional: fault.reactive.optional,
                 ..FaultRecord::new(&fault.name, &fault.summary, fault.scope.clone())
             },

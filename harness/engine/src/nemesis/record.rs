@@ -51,9 +51,9 @@ pub struct FaultRecord {
     pub catch_up: Option<TimeRange>,
     /// `true` for a link fault.
     pub on_links: bool,
-    /// `true` if the fault lets nothing through, as a partition or a kill does.
+    /// `true` if the fault lets no message over its links, as a partition does.
     #[serde(skip)]
-    pub is_blocking: bool,
+    pub cuts_links: bool,
     /// `true` if the schedule allows the fault to have no effect.
     #[serde(skip)]
     pub optional: bool,
@@ -83,7 +83,7 @@ impl FaultRecord {
             affected: 0,
             affected_nodes: BTreeSet::new(),
             catch_up: None,
-            is_blocking: false,
+            cuts_links: false,
             optional: false,
             is_unfired: false,
             notes: Vec::new(),

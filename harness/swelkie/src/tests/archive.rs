@@ -171,7 +171,7 @@ fn report_round_trips() {
         }
         for fault in &mut report.faults {
             fault.index = 0;
-            fault.is_blocking = false;
+            fault.cuts_links = false;
             fault.affected_nodes.clear();
         }
         report.milestones.limit = Time::ZERO;

@@ -141,6 +141,30 @@ fn stable_latency_is_shown_only_on_request() {
 }
 
 #[test]
+fn overlapping_faults_are_no_slow_recovery() {
+    const KILLED_TWICE: &str = "{ kind = 'kill', targets = 'n0', at = '2s', for = '3s' }, \
+                                { kind = 'kill', targets = 'n0', at = '4s', for = '5s' }";
+    // The node is killed again before the partition has let it catch up.
+    const CUT_OFF: &str = "{ kind = 'kill', targets = 'n0', at = '1s', for = '1s' }, \
+                           { kind = 'partition', targets = 'n0', at = '1500ms', for = '8s' }, \
+                           { kind = 'kill', targets = 'n0', at = '7s', for = '1s' }";
+    for (workload, node) in [
+        ("broadcast", "flood-retry"),
+        ("broadcast", "g-set"),
+        ("g-counter", "g-counter"),
+    ] {
+        for faults in [KILLED_TWICE, CUT_OFF] {
+            let keys = format!(
+                "workload = '{workload}'\nbuiltin = '{node}'\ntime-limit = 12\nrate = 20\n\
+                 faults.fault = [{faults}]"
+            );
+            let report = simulate(&keys, "time.recovery < 2500ms");
+            assert_eq!(report.validity, Validity::Valid, "{keys}");
+        }
+    }
+}
+
+#[test]
 fn recovery_just_within_its_limit_is_valid() {
     // The last values need three hops.
     let keys =

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::ops::Range;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use swelkie_protocol::{Message, NodeId, Seed};
 use swelkie_store::archive::{Archive, Completion};
 
 use crate::plan::Plan;
-use crate::{Harness, RunSpec};
+use crate::{FaultKind, Harness, RunSpec};
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -198,6 +199,10 @@ struct Truth {
     acked: Nanos,
     /// The times at which the node began to serve the value.
     shown: Vec<Nanos>,
+    /// The times at which the node was killed.
+    kills: Vec<Nanos>,
+    /// `true` if the node forgets the value when it is killed.
+    is_volatile: bool,
     /// The invocation of the node's last read that lacked the value.
     lacked: Nanos,
 }
@@ -208,7 +213,33 @@ impl Truth {
         let mut times = self.shown.iter().copied();
         times.find(|&time| time >= self.lacked).unwrap()
     }
+
+    /// Returns the time after `end` in which the node lacked the value, and nothing was `blocked`.
+    fn wait(&self, end: Nanos, blocked: &[Range<Nanos>]) -> Nanos {
+        let last_shown = self.shown.iter().rfind(|&&time| time <= end);
+        let last_kill = self.kills.iter().rfind(|&&time| time <= end);
+        let has_value = last_shown.is_some() && (!self.is_volatile || last_kill < last_shown);
+        if has_value || self.acked > end {
+            return 0;
+        }
+
+        // A node that is killed starts over, and what follows counts toward that kill.
+        let arrived = *self.shown.iter().find(|&&time| time > end).unwrap();
+        let next_kill = self.kills.iter().find(|&&time| time > end);
+        let until = next_kill.map_or(arrived, |&kill| kill.min(arrived));
+
+        let mut free = 0;
+        let mut position = end;
+        for period in blocked.iter().filter(|period| period.end <= arrived) {
+            free += period.start.min(until).saturating_sub(position);
+            position = position.max(period.end);
+        }
+        free + until.saturating_sub(position)
+    }
 }
+
+/// The time that a node takes to restart, which the truth ignores, with a margin.
+const RESTART: Nanos = 15 * MILLISECOND;
 
 fn truths(archive: &Archive, diary: &Diary) -> Vec<Truth> {
     let report = &archive.report;
@@ -229,6 +260,12 @@ fn truths(archive: &Archive, diary: &Diary) -> Vec<Truth> {
             let values = serde_json::from_str(&operations.output(read).unwrap()).unwrap();
             reads.push((read.invoked, values));
         }
+        let kills = report
+            .faults
+            .iter()
+            .filter_map(|fault| fault.took_down(node));
+        let kills: BTreeSet<Nanos> = kills.map(|time| time.nanos()).collect();
+
         for add in successes().filter(|each| each.f == "broadcast") {
             let value = add.input.parse().unwrap();
             let shown = &diary.shown[&(node.clone(), value)];
@@ -238,6 +275,8 @@ fn truths(archive: &Archive, diary: &Diary) -> Vec<Truth> {
                 invoked: add.invoked,
                 acked: add.completed.unwrap(),
                 shown: shown.iter().map(|time| time - offset).collect(),
+                kills: kills.iter().copied().collect(),
+                is_volatile: diary.design.forgets && add.node != *node,
                 lacked: lacking.map_or(0, |&(invoked, _)| invoked),
             });
         }
@@ -282,6 +321,29 @@ fn check_spread(archive: &Archive, truths: &[Truth], is_followed: bool, context:
     }
 }
 
+/// Checks the time to catch up after each fault.
+fn check_recovery(archive: &Archive, truths: &[Truth], context: &str) {
+    let report = &archive.report;
+    let mut blocked = Vec::new();
+    for fault in &report.faults {
+        if fault.scope.action != FaultKind::Duplicate {
+            blocked.push(fault.start.unwrap().nanos()..fault.end.unwrap().nanos());
+        }
+    }
+    blocked.sort_by_key(|period| period.start);
+    let catch_up = |end| truths.iter().map(|truth| truth.wait(end, &blocked)).max();
+
+    let mut longest = catch_up(report.milestones.healed.unwrap().nanos());
+    for fault in &report.faults {
+        let truth = catch_up(fault.end.unwrap().nanos());
+        let context = format!("{context}, {}", fault.name);
+        assert_contains(fault.catch_up.unwrap(), truth.unwrap(), RESTART, &context);
+        longest = longest.max(truth);
+    }
+    let recovery = report.metrics.get("time.recovery").and_then(Metric::range);
+    assert_contains(recovery.unwrap(), longest.unwrap(), RESTART, context);
+}
+
 #[test]
 fn every_range_contains_the_time_that_the_nodes_have_recorded() {
     let registry = Harness::default().registry.node::<Honest>("honest");
@@ -318,5 +380,6 @@ fn every_range_contains_the_time_that_the_nodes_have_recorded() {
         assert_eq!(archive.report.validity, Validity::Valid, "{context}");
         let truths = truths(&archive, &diary);
         check_spread(&archive, &truths, is_followed, &context);
+        check_recovery(&archive, &truths, &context);
     }
 }

@@ -1,42 +1,64 @@
-//! Tells the requests that a node failed to answer from those that Swelkie's faults kept it from
-//! answering. Only the former may count against the node's figures.
+//! Tells the delays that the nodes are responsible for from those that Swelkie's faults have forced on
+//! them. Only the former may count against the nodes' figures.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_checkers::excuses::CircumstanceKind;
-use swelkie_checkers::{CauseKind, Nanos, Operation, Outcome};
+use swelkie_checkers::{CauseKind, Nanos, Operation};
 use swelkie_engine::{DropReason, FinishedRun};
-use swelkie_protocol::Time;
+use swelkie_faults::FaultKind;
+use swelkie_protocol::{NodeId, Time};
+
+/// A period in which Swelkie kept a node from running, or let no message over some links. The time
+/// that a node needs to start is not part of it.
+#[derive(Clone, Copy)]
+pub(super) struct Blockage {
+    pub start: Nanos,
+    /// The end, or [`Nanos::MAX`].
+    pub end: Nanos,
+    /// The node that was down or paused, or `None` if links were cut.
+    pub node: Option<usize>,
+}
 
 /// The periods of a run in which its faults were active.
 pub(in crate::check) struct Blame {
+    pub(super) blockages: Vec<Blockage>,
+    /// For each node, the periods of its blockages.
+    stopped: Vec<Periods>,
     /// The periods in which any fault was active, or any node was down.
     disturbed: Periods,
-    /// For each node, the periods in which a fault had stopped it.
-    stopped: Vec<Periods>,
     /// The indices of the operations whose request or reply the network lost or held back.
     undelivered: BTreeSet<usize>,
 }
 
 impl Blame {
     pub(in crate::check) fn new(run: &FinishedRun) -> Blame {
+        let indices: BTreeMap<&str, usize> =
+            run.nodes.iter().map(NodeId::as_str).zip(0..).collect();
+
+        let mut blockages = Vec::new();
         let mut disturbed = Vec::new();
-        let mut stopped = vec![Vec::new(); run.nodes.len()];
-        for fault in run.faults.iter().filter(|fault| fault.affected > 0) {
+        for downtime in &run.downtimes {
+            let (start, end) = (downtime.start.nanos(), downtime.restarted.nanos());
+            let node = Some(downtime.node);
+            blockages.push(Blockage { start, end, node });
+            disturbed.push((start, downtime.end.nanos()));
+        }
+        for fault in &run.faults {
             let Some(start) = fault.start else { continue };
-            let period = (start.nanos(), fault.end.unwrap_or(Time::MAX).nanos());
-            disturbed.push(period);
-            if fault.is_blocking {
-                for &node in &fault.affected_nodes {
-                    stopped[node].push(period);
+            let (start, end) = (start.nanos(), fault.end.unwrap_or(Time::MAX).nanos());
+            disturbed.push((start, end));
+            if fault.cuts_links {
+                let node = None;
+                blockages.push(Blockage { start, end, node });
+            } else if fault.scope.action == FaultKind::Pause {
+                for name in &fault.scope.nodes {
+                    let node = indices.get(name.as_str()).copied();
+                    blockages.push(Blockage { start, end, node });
                 }
             }
         }
 
-        // A node is down for longer than its fault lasts, because it must be initialized again.
-        for downtime in &run.downtimes {
-            disturbed.push((downtime.start.nanos(), downtime.end.nanos()));
-        }
         // The losses of `--loss` belong to no fault, and may have happened at any time.
         let mut circumstances = run.circumstances.iter();
         if circumstances.any(|each| each.kind == CircumstanceKind::MessageLoss)
@@ -45,20 +67,28 @@ impl Blame {
             disturbed.push((0, Nanos::MAX));
         }
 
+        let mut stopped = vec![Vec::new(); run.nodes.len()];
+        for blockage in &blockages {
+            if let Some(node) = blockage.node {
+                stopped[node].push((blockage.start, blockage.end));
+            }
+        }
+
         let undelivered = run
             .timed_out
             .values()
             .filter(|request| request.is_undelivered);
         Blame {
-            disturbed: Periods::new(disturbed),
+            blockages,
             stopped: stopped.into_iter().map(Periods::new).collect(),
+            disturbed: Periods::new(disturbed),
             undelivered: undelivered.map(|request| request.operation).collect(),
         }
     }
 
-    /// Returns `true` if any fault was active at some time from `start` to `end`.
-    pub(in crate::check) fn was_disturbed(&self, start: Nanos, end: Nanos) -> bool {
-        self.disturbed.overlaps(start, end)
+    /// Returns `true` if any fault was active during `operation`.
+    pub(super) fn was_disturbed(&self, operation: &Operation) -> bool {
+        self.disturbed.overlaps(operation)
     }
 
     /// Returns `true` if the request of the `operation` at `index` could not get to a running node,
@@ -66,22 +96,7 @@ impl Blame {
     pub(in crate::check) fn was_out_of_reach(&self, index: usize, operation: &Operation) -> bool {
         operation.cause_kind() == Some(&CauseKind::NodeDown)
             || self.undelivered.contains(&index)
-            || self.was_stopped(operation)
-    }
-
-    /// Returns `true` if the nodes are responsible for how `operation` went. That excludes the
-    /// wait for a paused node, and a failure that any fault may have caused.
-    pub(in crate::check) fn is_own_doing(&self, operation: &Operation) -> bool {
-        if operation.outcome == Outcome::Ok {
-            return !self.was_stopped(operation);
-        }
-        let is_affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
-        !is_affected && !self.was_disturbed(operation.invoked, operation.end_time())
-    }
-
-    fn was_stopped(&self, operation: &Operation) -> bool {
-        let end = operation.completed.unwrap_or(Nanos::MAX);
-        self.stopped[operation.node].overlaps(operation.invoked, end)
+            || self.stopped[operation.node].overlaps(operation)
     }
 }
 
@@ -99,10 +114,11 @@ impl Periods {
         Periods(periods)
     }
 
-    fn overlaps(&self, start: Nanos, end: Nanos) -> bool {
-        let started = self.0.partition_point(|&(other, _)| other <= end);
+    fn overlaps(&self, operation: &Operation) -> bool {
+        let end = operation.completed.unwrap_or(Nanos::MAX);
+        let started = self.0.partition_point(|&(start, _)| start <= end);
         self.0[..started]
             .last()
-            .is_some_and(|&(_, latest_end)| latest_end >= start)
+            .is_some_and(|&(_, latest_end)| latest_end >= operation.invoked)
     }
 }

@@ -3,8 +3,8 @@
 //! They have *caught up* once every node that the fault took down is up again, and every node has
 //! the values that had been acknowledged by the fault's end.
 //!
-//! The clock stops while another fault keeps a value from a node. Only a fault that lets nothing
-//! through can do that, and only if the value did not arrive before that fault had ended:
+//! The clock stops during each [`Blockage`], because it may keep a value from a node. If the value
+//! arrives during a blockage, that one has not kept it, and does not stop the clock:
 //!
 //! ```text
 //!   partition ├────────┤
@@ -14,91 +14,118 @@
 
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Nanos, TimeRange};
-use swelkie_engine::{FaultRecord, FinishedRun};
+use swelkie_engine::FinishedRun;
 
-/// A moment from which the nodes have to catch up.
-struct Start<'a> {
-    time: Nanos,
-    /// The fault that ends then, with its index, or `None` for the final heal.
-    fault: Option<(usize, &'a FaultRecord)>,
-    /// The longest catch-up so far.
-    catch_up: TimeRange,
+use super::blame::{Blame, Blockage};
+
+/// A period in which a node was behind, because it lacked a value or had not started yet.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Wait {
+    pub node: usize,
+    pub since: Nanos,
+    /// The time at which the node had caught up.
+    pub until: TimeRange,
+    /// The time at which the node went down again, or [`Nanos::MAX`]. Any time after that belongs
+    /// to another wait.
+    pub down: Nanos,
+    /// `false` if the node may not have had to wait at all.
+    pub is_certain: bool,
+}
+
+/// Something that ends at a point of the timeline.
+enum Event {
+    /// The nodes have to catch up from here on.
+    Fault {
+        /// The index of the fault, or `None` for the final heal.
+        index: Option<usize>,
+        /// The longest catch-up so far.
+        catch_up: TimeRange,
+    },
+    Blockage(Blockage),
 }
 
 /// The times to catch up after each fault, and after the final heal.
-pub(super) struct CatchUps<'a> {
-    /// Sorted by time.
-    starts: Vec<Start<'a>>,
-    /// The waits that have been added, by their first start and their node. A node that loses values
-    /// has the same wait for many of them, and each would have to visit all later faults.
-    known: FxHashSet<(usize, usize, TimeRange)>,
+pub(super) struct CatchUps {
+    /// The events, sorted by the times at which they end.
+    timeline: Vec<(Nanos, Event)>,
+    /// The waits that have been added, each since the first event that it covers. A node that loses
+    /// values has the same wait for many of them, and each would have to visit all later events.
+    known: FxHashSet<Wait>,
 }
 
-impl<'a> CatchUps<'a> {
-    pub(super) fn new(run: &'a FinishedRun) -> CatchUps<'a> {
+impl CatchUps {
+    pub(super) fn new(run: &FinishedRun, blame: &Blame) -> CatchUps {
         let faults = run.faults.iter().enumerate();
-        let ends = faults.filter_map(|(index, fault)| Some((fault.end?, Some((index, fault)))));
+        let ends = faults.filter_map(|(index, fault)| Some((fault.end?, Some(index))));
         let heal = run.milestones.healed.map(|time| (time, None));
 
-        let mut starts = Vec::from_iter(ends.chain(heal).map(|(time, fault)| Start {
-            time: time.nanos(),
-            fault,
-            catch_up: TimeRange::exact(0),
-        }));
-        starts.sort_by_key(|start| start.time);
+        let mut timeline = Vec::new();
+        for (end, index) in ends.chain(heal) {
+            let catch_up = TimeRange::exact(0);
+            timeline.push((end.nanos(), Event::Fault { index, catch_up }));
+        }
+        // Leave out a blockage that never ends, because every later arrival is during it.
+        for &blockage in blame.blockages.iter().filter(|each| each.end < Nanos::MAX) {
+            timeline.push((blockage.end, Event::Blockage(blockage)));
+        }
+        timeline.sort_by_key(|&(end, _)| end);
+
         CatchUps {
-            starts,
+            timeline,
             known: FxHashSet::default(),
         }
     }
 
-    /// Records that `node` was behind from `since` until some time in `until`. Returns the upper
-    /// end of the longest catch-up that this implies.
-    pub(super) fn add(&mut self, node: usize, since: Nanos, until: TimeRange) -> Nanos {
-        let first = self.starts.partition_point(|start| start.time < since);
-        let last = self
-            .starts
-            .partition_point(|start| start.time <= until.upper());
-        if first >= last || !self.known.insert((first, node, until)) {
+    /// Records a `wait`. Returns the upper end of the longest catch-up that it implies.
+    pub(super) fn add(&mut self, wait: Wait) -> Nanos {
+        let (earliest, latest) = (wait.until.at_least, wait.until.upper());
+        let first = self.timeline.partition_point(|&(end, _)| end < wait.since);
+        let last = self.timeline.partition_point(|&(end, _)| end <= latest);
+        if first >= last {
+            return 0;
+        }
+        let since = self.timeline[first].0;
+        if !self.known.insert(Wait { since, ..wait }) {
             return 0;
         }
 
-        // Walk back from the arrival, with one clock for each end of its range.
-        let mut shortest = Clock::at(until.at_least);
-        let mut longest = Clock::at(until.upper());
-        for start in self.starts[first..last].iter_mut().rev() {
-            shortest.count_from(start.time);
-            longest.count_from(start.time);
-            let at_most = until.at_most.map_or(Nanos::MAX, |_| longest.counted);
-            start.catch_up = start
-                .catch_up
-                .max(TimeRange::new(shortest.counted, at_most));
-
-            if let Some((_, fault)) = start.fault
-                && let Some(began) = fault.start
-                && fault.is_blocking
-                && fault.affected > 0
-            {
-                shortest.skip_from(began.nanos());
-                // The value may have arrived during the fault, unless the node itself was stopped.
-                if start.time <= until.at_least || fault.affected_nodes.contains(&node) {
-                    longest.skip_from(began.nanos());
+        // Walk back from the end of the wait, with one clock for each end of its range.
+        let is_endless = latest.min(wait.down) == Nanos::MAX;
+        let mut shortest = Clock::at(earliest.min(wait.down));
+        let mut longest = Clock::at(latest.min(wait.down));
+        let mut at_most = 0;
+        for (end, event) in self.timeline[first..last].iter_mut().rev() {
+            shortest.count_from(*end);
+            longest.count_from(*end);
+            match event {
+                Event::Fault { catch_up, .. } => {
+                    let at_least = if wait.is_certain { shortest.counted } else { 0 };
+                    at_most = if is_endless {
+                        Nanos::MAX
+                    } else {
+                        longest.counted
+                    };
+                    *catch_up = catch_up.max(TimeRange::new(at_least, at_most));
+                }
+                Event::Blockage(blockage) => {
+                    shortest.skip_from(blockage.start);
+                    // The wait may have ended during the blockage, unless the node was stopped.
+                    if *end <= earliest || blockage.node == Some(wait.node) {
+                        longest.skip_from(blockage.start);
+                    }
                 }
             }
         }
-        until.at_most.map_or(Nanos::MAX, |_| longest.counted)
+        at_most
     }
 
-    /// Returns the longest of all times, or `None` if there are none.
-    pub(super) fn longest(&self) -> Option<TimeRange> {
-        let times = self.starts.iter().map(|start| start.catch_up);
-        times.reduce(TimeRange::max)
-    }
-
-    /// Iterates over the index and the time of each fault that has ended.
-    pub(super) fn of_faults(&self) -> impl Iterator<Item = (usize, TimeRange)> {
-        let starts = self.starts.iter();
-        starts.filter_map(|start| Some((start.fault?.0, start.catch_up)))
+    /// Iterates over the time after each fault that has ended, with the index of that fault. The
+    /// time after the final heal has no index.
+    pub(super) fn times(&self) -> impl Iterator<Item = (Option<usize>, TimeRange)> {
+        self.timeline.iter().filter_map(|(_, event)| match *event {
+            Event::Fault { index, catch_up } => Some((index, catch_up)),
+            Event::Blockage(_) => None,
+        })
     }
 }
 

@@ -19,7 +19,7 @@ use super::Requirements;
 use super::metrics::has_finished_recovery;
 use crate::propagation::{AddedValues, Propagation};
 use arrivals::{Arrival, Table};
-use catch_up::CatchUps;
+use catch_up::{CatchUps, Wait};
 
 pub(super) use blame::Blame;
 pub(super) use spread::TimeToAll;
@@ -70,7 +70,7 @@ pub(super) fn measure(
     blame: &Blame,
     found: &mut Verdict,
 ) -> Times {
-    let mut catch_ups = CatchUps::new(run);
+    let mut catch_ups = CatchUps::new(run, blame);
     add_restarts(run, blame, &mut catch_ups);
 
     let has_values = !found.whereabouts.is_empty();
@@ -79,7 +79,10 @@ pub(super) fn measure(
         times = follow_values(run, requirements, propagation, blame, &mut catch_ups, found);
     }
 
-    let longest = catch_ups.longest();
+    let longest = catch_ups
+        .times()
+        .map(|(_, time)| time)
+        .reduce(TimeRange::max);
     let recovery = if has_values {
         // A run in which some node never caught up has no such time.
         longest.filter(|time| time.at_most.is_some() && has_finished_recovery(run))
@@ -98,7 +101,7 @@ pub(super) fn measure(
 fn add_restarts(run: &FinishedRun, blame: &Blame, catch_ups: &mut CatchUps) {
     let mut reads = vec![Vec::new(); run.nodes.len()];
     for read in &run.history.operations {
-        let is_telling = blame.is_own_doing(read);
+        let is_telling = read.outcome == Outcome::Ok || !blame.was_disturbed(read);
         if is_telling && run.workload.role(read) == Role::Read {
             reads[read.node].push(read);
         }
@@ -112,7 +115,13 @@ fn add_restarts(run: &FinishedRun, blame: &Blame, catch_ups: &mut CatchUps) {
         if let Some(served @ 1..) = later.iter().position(|read| read.outcome == Outcome::Ok) {
             up = TimeRange::new(later[served - 1].invoked, later[served].end_time());
         }
-        catch_ups.add(downtime.node, downtime.start.nanos(), up);
+        catch_ups.add(Wait {
+            node: downtime.node,
+            since: downtime.start.nanos(),
+            until: up,
+            down: Nanos::MAX,
+            is_certain: true,
+        });
     }
 }
 
@@ -146,14 +155,13 @@ fn follow_values(
                 && found.whereabouts.get(value, node) != Presence::NotRequired
             {
                 let arrival = arrival_of(value);
-                let at_least = if arrival.may_have_kept {
-                    0
-                } else {
-                    arrival.time.at_least
-                };
-                let down = incarnation.down;
-                let until = TimeRange::new(at_least.min(down), arrival.time.upper().min(down));
-                let at_most = catch_ups.add(node, acked.max(incarnation.since), until);
+                let at_most = catch_ups.add(Wait {
+                    node,
+                    since: acked.max(incarnation.since),
+                    until: arrival.time,
+                    down: incarnation.down,
+                    is_certain: !arrival.may_have_kept,
+                });
                 if at_most > longest_recovery.0 {
                     longest_recovery = (at_most, Blur::of(run, &arrival));
                 }
@@ -166,8 +174,9 @@ fn follow_values(
         EndReason::SafetyViolated => Vec::new(),
         _ => spread::measure(run, requirements, &table, &added, found),
     };
+    let of_faults = catch_ups.times();
     Times {
-        catch_ups: catch_ups.of_faults().collect(),
+        catch_ups: Vec::from_iter(of_faults.filter_map(|(fault, time)| Some((fault?, time)))),
         recovery_blur: longest_recovery.1,
         values,
     }
