@@ -100,6 +100,8 @@ pub enum LimitOutcome {
     Missed,
     /// A mean is a range, of which only one end meets the limit.
     Undecided,
+    /// The messages have shown when values arrived only in the baseline, or only now.
+    Mismatched,
     /// A run is missing, has failed, has refused more values, or lacks the figure.
     Unchecked,
 }

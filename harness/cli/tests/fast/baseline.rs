@@ -653,6 +653,38 @@ fn stable_latency_is_shown_on_request_and_is_never_better() {
 }
 
 #[test]
+fn time_to_all_nodes_can_be_limited_after_the_baseline_was_saved() {
+    let project = Project::with_baseline();
+    let line = "suite ci.toml --baseline base.json \
+                --assert 'broadcast.propagation.time-to-all.median <= baseline'";
+    project.run(0, line);
+    assert_says(
+        &project.run(2, &format!("{line} --no-messages")),
+        "the messages show when values arrived on only one side",
+    );
+}
+
+#[test]
+fn ranges_are_compared_end_by_end() {
+    const TO_ALL: &str = "broadcast.propagation.time-to-all.p50";
+
+    let project = Project::new();
+    let test = format!("{TEST} --seed 1 --test-count 5 --no-messages");
+    project.save(&format!("{test} --builtin hub:down=200ms"));
+    let line = format!("{test} --baseline base.json");
+    project.run(
+        0,
+        &format!("{line} --builtin hub:down=200ms --assert '{TO_ALL} <= baseline'"),
+    );
+
+    let results = project.json(&format!("{line} --builtin hub:down=400ms"));
+    assert_eq!(trend(&results, TO_ALL), Some("worse"));
+    let figure = &results["baseline"]["tests"][0]["figures"][2];
+    let end = |side: &str, end: &str| figure[side][end].as_u64().unwrap();
+    assert!(end("current_range", "at_least_ns") < end("baseline_range", "at_most_ns"));
+}
+
+#[test]
 fn results_of_the_first_release_are_refused() {
     let project = Project::new();
     let store = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases/0.1.0/store");

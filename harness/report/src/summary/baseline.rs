@@ -126,6 +126,11 @@ fn limit_sentences(test: &TestChanges, about: &str) -> Vec<String> {
             "only one end of a range meets it (a higher --rate narrows the range)",
         ),
         (
+            LimitOutcome::Mismatched,
+            "the messages show when values arrived on only one side (if you have changed them on \
+             purpose, make a new baseline)",
+        ),
+        (
             LimitOutcome::Unchecked,
             "a run has failed, refused values, is missing or lacks the figure",
         ),

@@ -243,7 +243,7 @@ fn relative_scores(changes: &TestChanges) -> impl Iterator<Item = Score> {
         shortfall: match limit.outcome {
             LimitOutcome::Met => None,
             LimitOutcome::Missed => Some(Shortfall::NotMet),
-            LimitOutcome::Undecided => Some(Shortfall::Undecided),
+            LimitOutcome::Undecided | LimitOutcome::Mismatched => Some(Shortfall::Undecided),
             LimitOutcome::Unchecked => Some(Shortfall::NotMeasured),
         },
         is_lower_bound: false,

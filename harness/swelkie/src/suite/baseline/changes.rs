@@ -130,7 +130,8 @@ fn compare_figure(
     let mut pairs = old.runs.iter().zip(&new.runs);
     let has_gaps =
         pairs.any(|(old, new)| old.figures.get(name).is_some() != new.figures.get(name).is_some());
-    let is_measured_differently = depends_on_recovery && has_other_recovery;
+    let is_measured_differently =
+        new.is_measured_differently(old, name) || (depends_on_recovery && has_other_recovery);
     let trend = if has_gaps || is_measured_differently {
         Trend::NotComparable
     } else {

@@ -3,8 +3,8 @@
 //!
 //! A figure is better only if all of these hold:
 //!
-//! - **It is clearly different.** The difference is not tiny, two ranges do not overlap, and
-//!   [chance](chance) does not explain it. A cost is taken per unit of work.
+//! - **It is clearly different.** The difference is not tiny, and [chance](chance) does not explain
+//!   it. For ranges, that holds at both ends. A cost is taken per unit of work.
 //! - **The nodes did their job.** A node that sends nothing is cheap, but useless, so the better
 //!   side has not failed, and is not [less reliable](Sample::is_less_reliable).
 //! - **The machine did not decide it,** as it can for times of live runs on different occasions.
@@ -13,7 +13,7 @@ pub(super) mod chance;
 mod sample;
 
 use swelkie_checkers::Metric;
-use swelkie_checkers::catalog::{Direction, MetricKind, STABLE_LATENCY, Source, describe};
+use swelkie_checkers::catalog::{Direction, MetricKind, Source, describe};
 use swelkie_store::baseline::Trend;
 
 use self::chance::{Pair, first_is_lower};
@@ -86,7 +86,8 @@ pub(super) fn trend(
 pub(super) fn is_lower(name: &str, first: &Sample, second: &Sample) -> bool {
     let description = describe(name);
 
-    let mut pairs = Vec::new();
+    let mut lower_ends = Vec::new();
+    let mut upper_ends = Vec::new();
     for [run, other] in first.pair_with(second) {
         let [own_figure, other_figure] = if description.source == Source::Traffic {
             // Both sides need the same unit of work.
@@ -99,28 +100,27 @@ pub(super) fn is_lower(name: &str, first: &Sample, second: &Sample) -> bool {
             [run, other].map(|run| run.figures.get(name))
         };
 
-        // Take the ends that face each other, so that overlapping ranges show no difference.
-        if let (Some([_, highest]), Some([lowest, _])) =
+        if let (Some([own_low, own_high]), Some([low, high])) =
             (own_figure.map(Metric::ends), other_figure.map(Metric::ends))
         {
-            pairs.push(Pair {
-                first: highest,
-                second: lowest,
+            let pair = |first, second| Pair {
+                first,
+                second,
                 is_noisy: run.is_noisy || other.is_noisy,
-            });
+            };
+            lower_ends.push(pair(own_low, low));
+            // A missing upper end does not show that the time is any longer than its lower end.
+            upper_ends.push(pair(own_high, if high.is_finite() { high } else { low }));
         }
     }
 
-    let count = pairs.len() as f64;
-    let lower = pairs.iter().map(|pair| pair.first).sum::<f64>() / count;
-    let higher = pairs.iter().map(|pair| pair.second).sum::<f64>() / count;
-    let smallest_change = if *description == STABLE_LATENCY {
-        // Only reads show this latency, so it is no more precise than they are frequent.
-        first.read_gap().max(lower * MIN_CHANGE)
-    } else if description.kind == MetricKind::Share {
-        0.0
-    } else {
-        lower * MIN_CHANGE
+    let smallest_change = match description.kind {
+        MetricKind::Share => 0.0,
+        _ => MIN_CHANGE,
     };
-    higher - lower >= smallest_change && first_is_lower(&pairs)
+    [lower_ends, upper_ends].iter().all(|pairs| {
+        let lower: f64 = pairs.iter().map(|pair| pair.first).sum();
+        let higher: f64 = pairs.iter().map(|pair| pair.second).sum();
+        higher - lower >= lower * smallest_change && first_is_lower(pairs)
+    })
 }

@@ -1,7 +1,7 @@
 //! The runs of one side of a comparison, and how much of their job the nodes did in them.
 
 use swelkie_checkers::Metric;
-use swelkie_checkers::set_full::read_gap;
+use swelkie_checkers::catalog::{FIRST_SUCCESS, Source, describe};
 use swelkie_lab::interval::Proportion;
 use swelkie_spec::RunSpec;
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
@@ -110,12 +110,24 @@ impl Sample {
         })
     }
 
-    /// Returns the longest typical time between two reads of a run, in milliseconds.
-    pub(super) fn read_gap(&self) -> f64 {
-        let runs = self.runs.iter();
-        let gaps = runs.filter_map(|run| read_gap(&self.workload, &run.figures));
-        gaps.max()
-            .map_or(f64::INFINITY, |gap| Metric::Duration(gap).as_f64())
+    /// Returns `true` if the metric `name` is a range that the messages have narrowed on only one side
+    /// of some seed. Its ends then mean different things on the two sides.
+    pub(in crate::suite) fn is_measured_differently(&self, other: &Sample, name: &str) -> bool {
+        let description = describe(name);
+        if !matches!(description.source, Source::Arrivals | Source::Reads)
+            || *description == FIRST_SUCCESS
+        {
+            return false;
+        }
+
+        self.pair_with(other).any(|runs| {
+            let figures = runs.map(|run| run.figures.get(name));
+            let followed = runs.map(|run| run.has_followed_values(&self.workload));
+            matches!(followed, [Some(own), Some(other)] if own != other)
+                && figures
+                    .iter()
+                    .any(|figure| matches!(figure, Some(Metric::Range { .. })))
+        })
     }
 
     /// Returns the mean number of operations that the nodes served in a run.
