@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use swelkie_faults::{Action, ProcessFault, Scope};
+use swelkie_faults::{Action, ProcessFault};
 use swelkie_protocol::{Corruption, Damage, Intact, Time};
 
 use super::{FaultNote, Nemesis, NoEffectReason};
@@ -101,16 +101,15 @@ impl Nemesis {
                 | ProcessFault::Power(_)
                 | ProcessFault::Corrupt(_) => {
                     fleet.release(node, cx);
+                    self.note_if_prolonged(now, index, node, fleet);
                 }
                 ProcessFault::Pause => {
                     fleet.end_pause(now, node, cx);
+                    self.note_if_prolonged(now, index, node, fleet);
                     self.note_if_never_paused(index, node);
                 }
                 ProcessFault::Clock { .. } => self.set_clock(node, cx),
                 ProcessFault::Restart | ProcessFault::DiskError(_) => {}
-            }
-            if !fault.is_instantaneous() && !fleet.is_lost(node) {
-                self.note_if_prolonged(now, index, node);
             }
         }
     }
@@ -136,32 +135,21 @@ impl Nemesis {
 
     /// Counts it as an effect if a fault has found `node` already down or paused, but has outlasted
     /// the faults that had put it in that state. This is known only `now`, when the fault ends.
-    fn note_if_prolonged(&mut self, now: Time, index: usize, node: usize) {
+    fn note_if_prolonged(&mut self, now: Time, index: usize, node: usize, fleet: &Fleet) {
         let name = self.cluster.nodes[node].to_string();
         let own = &self.activations[index].record;
         let Some(position) = own.notes.iter().position(|note| note.spares(&name)) else {
             return;
         };
-        let has_same_effect = match own.notes[position] {
-            FaultNote::NoEffect {
-                reason: NoEffectReason::AlreadyDown,
-                ..
-            } => Scope::terminates,
-            FaultNote::NoEffect {
-                reason: NoEffectReason::AlreadyPaused,
-                ..
-            } => Scope::pauses,
-            _ => return,
-        };
 
         let mut others = self.activations.iter().map(|activation| &activation.record);
         let is_covered = others.any(|other| {
             other.affected_nodes.contains(&node)
-                && has_same_effect(&other.scope, &name)
+                && (other.scope.terminates(&name) || other.scope.action == own.scope.action)
                 && other.start <= own.start
                 && other.end.is_none_or(|end| end >= now)
         });
-        if !is_covered {
+        if !is_covered && !fleet.is_lost(node) {
             self.activations[index].record.notes[position] = FaultNote::Prolonged { node: name };
             self.mark_affected(index, node);
         }
