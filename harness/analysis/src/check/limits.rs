@@ -65,7 +65,7 @@ pub(super) fn check(
             .find(|each| each.time.at_least == time.at_least)
     {
         anomaly.value = Some(history.values.text(example.value).to_owned());
-        sentences.extend(describe_slow_value(history, example, propagation));
+        sentences.extend(describe_slow_value(history, example, time, propagation));
     } else if *assertion.metric() == RECOVERY_TIME
         && let Some(recovery) = found.metrics.get(assertion.name()).and_then(Metric::range)
     {
@@ -194,26 +194,22 @@ fn describe_recovery(run: &FinishedRun, recovery: TimeRange, times: &Times) -> O
     ))
 }
 
-/// Describes the value behind a time to all nodes. The sentences come right after the measured time.
+/// Describes the value behind a time to all nodes. The sentences come right after the `measured` time.
 fn describe_slow_value(
     history: &History,
     example: &TimeToAll,
+    measured: TimeRange,
     propagation: Option<&Propagation>,
 ) -> Vec<String> {
-    let TimeToAll {
-        value,
-        time,
-        slowest,
-        ..
-    } = *example;
-    let text = short(history.values.text(value));
-    if !time.is_exact() {
-        return vec![format!("Value {text} took {time}")];
+    let text = short(history.values.text(example.value));
+    if !measured.is_exact() || !example.time.is_exact() {
+        return vec![format!("Value {text} took {}", example.time)];
     }
 
-    let node = &history.nodes[slowest].name;
+    let node = &history.nodes[example.slowest].name;
     let mut sentences = vec![format!("Value {text} took that long to reach {node}")];
-    sentences.extend(propagation.and_then(|paths| paths.describe_route(value, slowest)));
+    sentences
+        .extend(propagation.and_then(|paths| paths.describe_route(example.value, example.slowest)));
     sentences
 }
 
