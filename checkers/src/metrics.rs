@@ -243,9 +243,7 @@ impl Metrics {
     /// rank `⌈q·n⌉` (the nearest-rank method).
     #[doc(hidden)]
     pub fn quantiles(&mut self, name: &str, sample: Vec<Nanos>) {
-        for (suffix, value) in statistics(sample) {
-            self.set(format!("{name}.{suffix}"), Metric::Duration(value));
-        }
+        self.quantiles_between(name, sample.clone(), sample);
     }
 
     /// Like [`Metrics::quantiles`], for times of which only the `lower` and the `upper` ends are

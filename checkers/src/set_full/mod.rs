@@ -58,7 +58,6 @@ use crate::value_table::ValueId;
 use crate::verdict::{Latency, StaleRead, Validity, Verdict};
 
 pub(crate) use read_gap::measure_read_gap;
-pub use read_gap::read_gap;
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -495,7 +494,7 @@ fn write_quantiles(verdict: &mut Verdict, name: &str, sample: &mut [Latency]) {
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     catalog.add_all(prefix, &COUNTS);
     catalog.add(format!("{prefix}.maelstrom.valid"));
-    catalog.add(read_gap::metric_name(prefix));
+    catalog.add(format!("{prefix}.read-gap"));
     for name in ["stable-latency", "lost-latency", ARRIVED_LATENCY] {
         add_quantiles(catalog, &format!("{prefix}.{name}"));
     }

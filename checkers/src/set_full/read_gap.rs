@@ -1,8 +1,5 @@
-//! Determines how precisely the reads of a history measure a *stable latency*, which is the time
-//! from when a value was first acknowledged or read until the last read that omits it.
-//!
-//! Only reads reveal that a value is missing, so a delay that is shorter than the time between two
-//! reads can go unnoticed.
+//! Measures how often the clients of a set have read. Only reads reveal that a value is missing, so a
+//! delay that is shorter than the time between two reads can go unnoticed.
 
 use itertools::Itertools as _;
 
@@ -10,19 +7,8 @@ use crate::history::{History, Nanos, Outcome, Phase};
 use crate::metrics::{Metric, Metrics};
 use crate::set::Rules;
 
-/// Returns the precision with which the reads of the set workload `prefix` measure a latency, or
-/// `None` if fewer than two reads succeeded. It is the median time between the successful reads of
-/// the main phase, on any nodes, or their median duration if that is longer.
-#[must_use]
-pub fn read_gap(prefix: &str, metrics: &Metrics) -> Option<Nanos> {
-    metrics.get(&metric_name(prefix))?.range()?.at_most
-}
-
-pub(super) fn metric_name(prefix: &str) -> String {
-    format!("{prefix}.read-gap")
-}
-
-/// Sets `<prefix>.read-gap`, unless fewer than two reads of the main phase succeeded.
+/// Sets `<prefix>.read-gap`, unless fewer than two reads of the main phase succeeded. It is the median
+/// time between those reads, on any nodes, or their median duration if that is longer.
 ///
 /// In the median, a gap between two successful reads counts once for each read that was attempted
 /// in it. Otherwise, nodes that serve a few reads and then refuse all others would have a short
@@ -58,7 +44,10 @@ pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut M
     }
 
     let resolution = median(gaps).max(median(durations));
-    metrics.set(metric_name(rules.prefix), Metric::Duration(resolution));
+    metrics.set(
+        format!("{}.read-gap", rules.prefix),
+        Metric::Duration(resolution),
+    );
 }
 
 /// Returns the lower median of `times`, which must not be empty.
@@ -88,7 +77,7 @@ mod tests {
 
         let mut metrics = Metrics::default();
         measure_read_gap(&builder.build(), &Rules::G_SET, &mut metrics);
-        read_gap("g-set", &metrics)
+        metrics.get("g-set.read-gap")?.range()?.at_most
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! Brings the results of an earlier release into today's form.
 
 use swelkie_checkers::catalog::{RECOVERY_TIME, STABLE_LATENCY, Source, describe};
-use swelkie_checkers::set_full::read_gap;
 use swelkie_checkers::{Metric, Nanos, TimeRange};
 
 use crate::report::Report;
@@ -16,7 +15,12 @@ pub(crate) fn add_ranges(report: &mut Report) {
         .propagation
         .as_ref()
         .is_some_and(|source| source.upper_bounds);
-    let gap = read_gap(report.spec.workload(), &report.metrics).unwrap_or(Nanos::MAX);
+    let gap = report
+        .metrics
+        .get(&format!("{}.read-gap", report.spec.workload()));
+    let gap = gap
+        .and_then(Metric::range)
+        .map_or(Nanos::MAX, TimeRange::upper);
     let catch_ups = || report.faults.iter().filter_map(|fault| fault.catch_up);
     for (name, metric) in &mut report.metrics.0 {
         let Metric::Duration(number) = *metric else {

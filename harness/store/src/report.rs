@@ -11,7 +11,6 @@ use swelkie_checkers::set::{ACKNOWLEDGED_LOST, Whereabouts};
 use swelkie_checkers::{Anomaly, AnomalyKind, Metrics, TimeRange, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
-use swelkie_protocol::Priority;
 use swelkie_spec::RunSpec;
 
 use crate::baseline::Changes;
@@ -546,16 +545,15 @@ impl Report {
         }
     }
 
-    /// Returns a `quantile`, such as `p50`, of the time until all nodes had a value. If `priority` is
-    /// set, only values with that priority count. Returns `None` if no such value reached all nodes.
+    /// Returns a `statistic`, such as `p50`, of the time until all nodes had a value. Returns `None`
+    /// if no value reached all nodes.
     #[must_use]
     #[doc(hidden)]
-    pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<TimeRange> {
-        let prefix = format!("{}.propagation.time-to-all", self.spec.workload());
-        let name = match priority {
-            Some(priority) => format!("{prefix}.{}.{quantile}", priority.as_str()),
-            None => format!("{prefix}.{quantile}"),
-        };
+    pub fn time_to_all(&self, statistic: &str) -> Option<TimeRange> {
+        let name = format!(
+            "{}.propagation.time-to-all.{statistic}",
+            self.spec.workload()
+        );
         self.metrics.get(&name)?.range()
     }
 

@@ -284,7 +284,7 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
         reached_all,
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
         median_time: report
-            .time_to_all(None, "p50")
+            .time_to_all("p50")
             .filter(|time| time.is_exact())
             .map(|time| Duration::from_nanos(time.at_least)),
         is_spreading: !values.is_complete() && is_late(report.last_gossip.learned),

@@ -109,7 +109,7 @@ fn audit(run: Run, faults: &[&str]) -> Report {
         by_reads.quantiles_between(NAME, latest_lacks, first_returns);
         on_page.quantiles(NAME, times);
         let is_exact = report
-            .time_to_all(None, "mean")
+            .time_to_all("mean")
             .is_some_and(|time| time.is_exact());
         for (name, bounds) in by_reads.0 {
             let found = report.metrics.get(&name).expect(command);
@@ -167,7 +167,7 @@ fn time_that_may_be_too_long_fails_no_limit() {
     });
 
     let report = run.report_unchecked();
-    let slowest = report.time_to_all(None, "max").unwrap();
+    let slowest = report.time_to_all("max").unwrap();
     assert!(slowest.to_string().starts_with("at most "), "{slowest}");
     assert_eq!(report.validity, Validity::Unknown);
 }

@@ -171,9 +171,7 @@ impl ValuePaths {
             drops_complete: propagation.has_all_losses(),
             has_manifest: manifest.is_some(),
             timing: describe_timing(report),
-            has_exact_times: report
-                .time_to_all(None, "mean")
-                .is_some_and(TimeRange::is_exact),
+            has_exact_times: report.time_to_all("mean").is_some_and(TimeRange::is_exact),
             ..without_paths
         };
         self.note_omissions(&header, omissions);

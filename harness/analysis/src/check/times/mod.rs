@@ -12,7 +12,7 @@ mod spread;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::Presence;
 use swelkie_checkers::{Metric, Nanos, Outcome, TimeRange, ValueId, Verdict};
-use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 
 use super::Requirements;
@@ -169,15 +169,10 @@ fn follow_values(
         }
     });
 
-    // A run that has stopped at a violation has not waited for its values to spread.
-    let values = match run.end_reason {
-        EndReason::SafetyViolated => Vec::new(),
-        _ => spread::measure(run, requirements, &table, &added, found),
-    };
     let of_faults = catch_ups.times();
     Times {
         catch_ups: Vec::from_iter(of_faults.filter_map(|(fault, time)| Some((fault?, time)))),
         recovery_blur: longest_recovery.1,
-        values,
+        values: spread::measure(run, requirements, &table, &added, found),
     }
 }

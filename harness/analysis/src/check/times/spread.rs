@@ -8,6 +8,7 @@ use swelkie_engine::FinishedRun;
 
 use super::arrivals::Table;
 use super::{Blur, Requirements};
+use crate::check::metrics::has_finished_recovery;
 use crate::propagation::AddedValues;
 
 /// The time that one value took to reach all nodes.
@@ -115,29 +116,29 @@ pub(super) fn measure(
     }
     set_full::bound_latencies(found, |value| last_doubts[value as usize]);
 
+    // A run that ended early has timed only the values that happened to be quick.
+    if !has_finished_recovery(run) {
+        return Vec::new();
+    }
+
     let prefix = format!("{}.propagation", run.workload.name());
     let metrics = &mut found.metrics;
     metrics.count(format!("{prefix}.reached-all"), to_all.len());
     to_node.set_metrics(&format!("{prefix}.time-to-node"), metrics);
     to_ninety_percent.set_metrics(&format!("{prefix}.time-to-90%"), metrics);
-    set_times_to_all(run, &to_all, &format!("{prefix}.time-to-all"), metrics);
-    to_all
-}
 
-/// Sets the distribution `name` of all `values`, and `<name>.<class>` for each class of them.
-fn set_times_to_all(run: &FinishedRun, values: &[TimeToAll], name: &str, metrics: &mut Metrics) {
+    // The class `None` stands for all values.
     let audiences = run.workload.audiences();
-    let mut all = Sample::default();
-    let mut by_class: BTreeMap<&str, Sample> = BTreeMap::new();
-    for &TimeToAll { value, time, .. } in values {
-        all.push(time);
+    let mut by_class: BTreeMap<Option<&str>, Sample> = BTreeMap::new();
+    for &TimeToAll { value, time, .. } in &to_all {
+        by_class.entry(None).or_default().push(time);
         if let Some(class) = audiences.and_then(|audiences| audiences.class(value)) {
-            by_class.entry(class).or_default().push(time);
+            by_class.entry(Some(class)).or_default().push(time);
         }
     }
-
-    all.set_metrics(name, metrics);
     for (class, sample) in by_class {
-        sample.set_metrics(&format!("{name}.{class}"), metrics);
+        let suffix = class.map(|class| format!(".{class}")).unwrap_or_default();
+        sample.set_metrics(&format!("{prefix}.time-to-all{suffix}"), metrics);
     }
+    to_all
 }

@@ -56,15 +56,8 @@ impl<'a> Contender<'a> {
                 continue;
             };
             own.figures = select_figures(report, &test.spec);
-            for (name, figure) in [
-                (&median, latency.figure(report, None, MEDIAN)),
-                (&max, latency.figure(report, None, MAX)),
-                (&lost, report.metrics.get(&lost)),
-            ] {
-                own.figures.0.remove(name);
-                own.figures
-                    .0
-                    .extend(figure.map(|value| (name.clone(), value)));
+            if let Some(count) = report.metrics.get(&lost) {
+                own.figures.set(&lost, count);
             }
             measured.push(own);
         }

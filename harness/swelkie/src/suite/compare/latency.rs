@@ -1,14 +1,9 @@
 //! The latencies that `swelkie compare` shows.
 
-use swelkie_checkers::Metric;
 use swelkie_checkers::catalog::{TIME_TO_ALL, TIME_TO_REPLY};
-use swelkie_protocol::Priority;
 use swelkie_spec::RunSpec;
-use swelkie_store::MESSAGES_PER_OPERATION;
-use swelkie_store::report::Report;
 
-use super::contender::{Spread, reports};
-use crate::suite::RunResult;
+use super::contender::{Contender, Spread, reports};
 
 pub(super) const MEDIAN: &str = "p50";
 pub(super) const MAX: &str = "max";
@@ -41,39 +36,18 @@ impl Latency {
         metric.label_of(quantile).unwrap_or_default()
     }
 
-    /// Returns the name of the metric for a `quantile` of the latency in `workload`.
-    pub(super) fn metric_name(self, workload: &str, quantile: &str) -> String {
+    /// Returns the name of the metric for a `statistic` of the latency in `workload`, such as `p50`
+    /// or `urgent.p50`.
+    pub(super) fn metric_name(self, workload: &str, statistic: &str) -> String {
         match self {
-            Latency::TimeToAll => format!("{workload}.propagation.time-to-all.{quantile}"),
-            Latency::TimeToReply => format!("ops.latency.{quantile}"),
+            Latency::TimeToAll => format!("{workload}.propagation.time-to-all.{statistic}"),
+            Latency::TimeToReply => format!("ops.latency.{statistic}"),
         }
     }
 
-    /// Returns the spread of a [figure](Latency::figure) over `runs`.
-    pub(super) fn spread(
-        self,
-        runs: &[RunResult],
-        priority: Option<Priority>,
-        quantile: &str,
-    ) -> Option<Spread> {
-        Spread::of(reports(runs).filter_map(|report| self.figure(report, priority, quantile)))
-    }
-
-    /// Returns a `quantile` of the latency of the values with `priority`, or of all.
-    pub(super) fn figure(
-        self,
-        report: &Report,
-        priority: Option<Priority>,
-        quantile: &str,
-    ) -> Option<Metric> {
-        match (self, priority) {
-            (Latency::TimeToAll, _) => {
-                // A run that ended early has no such metric, and has measured only some latencies.
-                report.metrics.get(MESSAGES_PER_OPERATION)?;
-                report.time_to_all(priority, quantile).map(Metric::within)
-            }
-            (Latency::TimeToReply, None) => report.metrics.get(&format!("ops.latency.{quantile}")),
-            (Latency::TimeToReply, Some(_)) => None,
-        }
+    /// Returns the spread of a `statistic` of the latency over the runs of `node`.
+    pub(super) fn spread(self, node: &Contender, statistic: &str) -> Option<Spread> {
+        let name = self.metric_name(node.test.spec.workload(), statistic);
+        Spread::of(reports(node.runs).filter_map(|report| report.metrics.get(&name)))
     }
 }

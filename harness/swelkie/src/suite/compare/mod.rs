@@ -385,7 +385,7 @@ fn fields(node: &Contender, latency: Latency) -> Vec<(String, Value)> {
     fields.push(("latency_source".to_owned(), json!(source)));
     fields.push(("ignores_topology".to_owned(), json!(node.left_topology)));
 
-    let time_to_reply = Latency::TimeToReply.spread(node.runs, None, MEDIAN);
+    let time_to_reply = Latency::TimeToReply.spread(node, MEDIAN);
     fields.extend(spread_fields("ok_ops", node.successful_operations()));
     fields.extend(spread_fields("op_latency", time_to_reply));
     fields

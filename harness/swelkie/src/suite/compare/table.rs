@@ -100,7 +100,7 @@ impl Figure {
         let (metric, spread) = match self {
             Figure::Metric(metric) => (metric, node.measure(metric)?),
             Figure::Priority(priority) => {
-                let spread = latency.spread(node.runs, Some(priority), MEDIAN)?;
+                let spread = latency.spread(node, &format!("{}.{MEDIAN}", priority.as_str()))?;
                 (RankingMetric::MedianLatency, spread)
             }
             Figure::MessagesPerValue => (RankingMetric::Messages, node.messages_per_value?),
@@ -114,7 +114,7 @@ impl Figure {
             // The column of the median latency already shows this figure.
             Figure::OperationLatency if latency == Latency::TimeToReply => return None,
             Figure::OperationLatency => {
-                let spread = Latency::TimeToReply.spread(node.runs, None, MEDIAN)?;
+                let spread = Latency::TimeToReply.spread(node, MEDIAN)?;
                 (RankingMetric::MedianLatency, spread)
             }
         };
