@@ -54,7 +54,7 @@ pub(super) fn leaders<'r, 'a>(
     };
     leaders.retain(|node| !best.is_better(node, metric));
 
-    // Overlapping ranges are no tie, and more runs would not tell them apart.
+    // Ranges of which neither is lower are no tie, because they may hide any difference.
     let mut scores = leaders.iter().filter_map(|node| node.score(metric));
     if leaders.len() > 1 && scores.any(|[low, high]| low < high) {
         return Vec::new();
@@ -98,7 +98,7 @@ pub(super) fn beats(first: &Contender, second: &Contender, metric: RankingMetric
         if own_low > NEGLIGIBLE_FACTOR * other_low || own_high > NEGLIGIBLE_FACTOR * other_high {
             return false;
         }
-        may_be_better |= own_high * (1.0 + MIN_CHANGE) < other_low;
+        may_be_better |= own_low * (1.0 + MIN_CHANGE) < other_low;
     }
 
     may_be_better
