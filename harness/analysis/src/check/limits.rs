@@ -3,15 +3,22 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::Assertion;
-use swelkie_checkers::catalog::{self, FIRST_SUCCESS, RECOVERY_TIME, Source, TIME_TO_ALL};
+use swelkie_checkers::catalog::{
+    self, Description, FIRST_SUCCESS, RECOVERY_TIME, Source, TIME_TO_ALL,
+};
 use swelkie_checkers::{Anomaly, History, Metric, StaleRead, TimeRange, Validity, Verdict};
 use swelkie_engine::{FinishedRun, RecoveryKind};
 use swelkie_protocol::text::short;
 use swelkie_store::MESSAGES_PER_OPERATION;
 
-use super::times::{Blur, TimeToAll, Times};
+use super::times::{TimeToAll, Times};
 use super::{JournalAnalysis, Requirements, circumstances};
 use crate::propagation::Propagation;
+
+const FIXED_RECOVERY: &str = "the clients do not read during a fixed recovery; check this limit \
+    with --recovery-frequent, and with neither a limit on messages nor --recovery-fixed";
+const UNANSWERED_READS: &str = "a node refused reads or let them time out, and may have lacked \
+    values then; let it answer every read";
 
 /// Evaluates `assertion` on the metrics of `found`.
 ///
@@ -87,76 +94,76 @@ fn advise(
     found: &Verdict,
     times: &Times,
 ) -> Vec<String> {
-    let narrowing = narrow(run, requirements, assertion, found, times).map(str::to_owned);
-    let Some(name) = catalog::as_time_to_all(assertion.name()) else {
-        return Vec::from_iter(narrowing);
-    };
-
-    let mut advice = match found.metrics.get(&name) {
-        Some(time @ Metric::Duration(_)) => {
-            vec![format!("limit {name} instead, which is exactly {time}")]
+    let metric = assertion.metric();
+    match found.metrics.get(assertion.name()) {
+        Some(_) => {}
+        None if *metric == RECOVERY_TIME && run.workload.properties().final_state.is_none() => {
+            return vec![
+                "to check how soon requests succeed again, limit time.first-success".into(),
+            ];
         }
-        _ => Vec::from_iter(narrowing),
-    };
-    if !advice.is_empty() && !requirements.has_maelstrom_timing {
+        None if *metric == RECOVERY_TIME && found.whereabouts.is_empty() => {
+            let is_fixed = run.recovery_kind == RecoveryKind::Fixed;
+            return Vec::from_iter(is_fixed.then(|| FIXED_RECOVERY.to_owned()));
+        }
+        None => return Vec::new(),
+    }
+
+    let time_to_all = catalog::as_time_to_all(assertion.name());
+    let is_stable_latency = time_to_all.is_some();
+    let mut advice = Vec::new();
+    if let Some(name) = time_to_all
+        && let Some(time @ Metric::Duration(_)) = found.metrics.get(&name)
+    {
+        advice.push(format!("limit {name} instead, which is exactly {time}"));
+    } else if is_stable_latency && requirements.has_maelstrom_timing {
+        advice.push(UNANSWERED_READS.to_owned());
+    } else {
+        advice.extend(
+            narrow(run, requirements, metric, times)
+                .into_iter()
+                .map(str::to_owned),
+        );
+    }
+    if is_stable_latency && !requirements.has_maelstrom_timing && !times.has_unanswered_reads {
         advice.push("to measure as Maelstrom does, pass --maelstrom-timing".to_owned());
     }
     advice
 }
 
-/// Says what would narrow the range that left `assertion` undecided. Returns `None` if the metric
-/// has no range, and the run could not have measured it either.
+/// Returns everything that can narrow a range of `metric`. Several reasons often add up, so naming
+/// only the likeliest would send the user into a dead end.
 fn narrow(
     run: &FinishedRun,
     requirements: &Requirements,
-    assertion: &Assertion,
-    found: &Verdict,
+    metric: &Description,
     times: &Times,
-) -> Option<&'static str> {
-    let metric = assertion.metric();
-    let range = match found.metrics.get(assertion.name()) {
-        Some(Metric::Range { range, .. }) => range,
-        None if *metric == RECOVERY_TIME && run.workload.properties().final_state.is_none() => {
-            return Some("to check how soon requests succeed again, limit time.first-success");
+) -> Vec<&'static str> {
+    let mut advice = Vec::new();
+    if metric.source == Source::Replies {
+        advice.push("some requests timed out; to wait for their replies, raise --rpc-timeout");
+    } else if *metric == FIRST_SUCCESS {
+        let fallback = "the limit lies between two requests; choose a limit outside this range";
+        advice.push(advise_on_recovery(run).unwrap_or(fallback));
+    } else {
+        if requirements.omits_messages && run.workload.properties().propagates {
+            advice.push("to time the values by their messages, omit --no-messages");
         }
-        None if *metric == RECOVERY_TIME && run.recovery_kind == RecoveryKind::Fixed => {
-            return found
-                .whereabouts
-                .is_empty()
-                .then(|| advise_on_recovery(run));
+        if times.has_unanswered_reads {
+            advice.push(UNANSWERED_READS);
         }
-        _ => return None,
-    };
-
-    let blur = match metric.source {
-        Source::Replies => {
-            return Some("some requests timed out; to wait for their replies, raise --rpc-timeout");
-        }
-        _ if *metric == FIRST_SUCCESS => Blur::AfterLoad,
-        Source::Reads | Source::Arrivals if requirements.has_node_without_client => {
-            return Some("some nodes have no client; to give each one, raise --concurrency to 1n");
-        }
-        _ if *metric == RECOVERY_TIME => times.recovery_blur,
-        Source::Reads | Source::Arrivals => {
-            // Go by the value that is closest to the upper end, because the reason differs between
-            // a typical value and the slowest one.
-            let values = times.values.iter();
-            let closest = values.min_by_key(|each| each.time.upper().abs_diff(range.upper()));
-            closest.map_or(Blur::RareReads, |value| value.blur)
-        }
-        Source::Paths | Source::Traffic | Source::Other => Blur::RareReads,
-    };
-    Some(match blur {
-        Blur::RareReads => "the clients' requests were too rare to tell; raise --rate",
-        Blur::AfterLoad => advise_on_recovery(run),
-        Blur::Unanswered => {
-            "a node refused reads or let them time out, and may have lacked values in that time"
-        }
-    })
+        advice.push(if requirements.has_node_without_client {
+            "some nodes have no client; to give each one, raise --concurrency to 1n"
+        } else {
+            "for more reads, raise --rate, and also --concurrency if your nodes reply slowly"
+        });
+        advice.extend(advise_on_recovery(run));
+    }
+    advice
 }
 
-/// Says why the requests after the load measured a time too coarsely, and what would help.
-fn advise_on_recovery(run: &FinishedRun) -> &'static str {
+/// Says why the clients read too rarely after the load, and what would help, if anything does.
+fn advise_on_recovery(run: &FinishedRun) -> Option<&'static str> {
     let milestones = &run.milestones;
     let settled = milestones.settled.unwrap_or(milestones.end);
     let has_paused = milestones
@@ -168,20 +175,19 @@ fn advise_on_recovery(run: &FinishedRun) -> &'static str {
             .is_some_and(|healed| request.timed_out > healed)
     });
 
-    if run.operations_until.is_some() {
+    Some(if run.operations_until.is_some() {
         "the schedule stops the reads early; let the operations continue until the time limit"
     } else if run.recovery_kind == RecoveryKind::Fixed && run.rounds > 0 {
-        "the clients do not read during a fixed recovery; check this limit with \
-         --recovery-frequent, and with neither a limit on messages nor --recovery-fixed"
-    } else if run.recovery_kind == RecoveryKind::Default {
-        "the clients read only rarely after the time limit; pass --recovery-frequent"
+        FIXED_RECOVERY
+    } else if run.recovery_kind == RecoveryKind::Default && run.rounds > 1 {
+        "for more reads after the time limit, pass --recovery-frequent"
     } else if has_paused {
         "the clients stopped reading before the nodes had caught up; raise --recovery"
     } else if has_waited {
         "the clients were waiting for a request to time out; lower --rpc-timeout"
     } else {
-        "the limit lies between two of the clients' requests; choose one outside this range"
-    }
+        return None;
+    })
 }
 
 /// Names the fault from whose end `time.recovery` counts, unless it counts from the final heal.

@@ -152,6 +152,7 @@ impl Plan {
                 has_chosen_cwd: spec.cwd.is_some(),
                 has_node_without_client: spec.clients() < spec.frontends().len(),
                 has_maelstrom_timing: spec.maelstrom_timing == Some(true),
+                omits_messages: spec.no_messages(),
                 operation_source,
             },
             warnings: warnings(spec, harness, &faults, &timeouts),

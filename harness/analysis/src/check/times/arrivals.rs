@@ -118,6 +118,11 @@ impl<'a> Table<'a> {
         self.arrival_at(value, node, &WHOLE_RUN)
     }
 
+    /// Returns `true` if a node has refused a read, or let it time out.
+    pub(super) fn has_unanswered_reads(&self) -> bool {
+        self.columns.iter().any(|each| !each.unanswered.is_empty())
+    }
+
     fn arrival_at(&self, value: ValueId, node: usize, incarnation: &Incarnation) -> Arrival {
         let column = &self.columns[node];
         let (lacked, returned) = column.sightings.bounds(value);

@@ -76,31 +76,30 @@ impl CatchUps {
         }
     }
 
-    /// Records a `wait`. Returns the upper end of the longest catch-up that it implies.
-    pub(super) fn add(&mut self, wait: Wait) -> Nanos {
+    /// Records a `wait`.
+    pub(super) fn add(&mut self, wait: Wait) {
         let (earliest, latest) = (wait.until.at_least, wait.until.upper());
         let first = self.timeline.partition_point(|&(end, _)| end < wait.since);
         let last = self.timeline.partition_point(|&(end, _)| end <= latest);
         if first >= last {
-            return 0;
+            return;
         }
         let since = self.timeline[first].0;
         if !self.known.insert(Wait { since, ..wait }) {
-            return 0;
+            return;
         }
 
         // Walk back from the end of the wait, with one clock for each end of its range.
         let is_endless = latest.min(wait.down) == Nanos::MAX;
         let mut shortest = Clock::at(earliest.min(wait.down));
         let mut longest = Clock::at(latest.min(wait.down));
-        let mut at_most = 0;
         for (end, event) in self.timeline[first..last].iter_mut().rev() {
             shortest.count_from(*end);
             longest.count_from(*end);
             match event {
                 Event::Fault { catch_up, .. } => {
                     let at_least = if wait.is_certain { shortest.counted } else { 0 };
-                    at_most = if is_endless {
+                    let at_most = if is_endless {
                         Nanos::MAX
                     } else {
                         longest.counted
@@ -116,7 +115,6 @@ impl CatchUps {
                 }
             }
         }
-        at_most
     }
 
     /// Iterates over the time after each fault that has ended, with the index of that fault. The

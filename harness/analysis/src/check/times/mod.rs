@@ -18,46 +18,19 @@ use swelkie_protocol::Time;
 use super::Requirements;
 use super::metrics::has_finished_recovery;
 use crate::propagation::{AddedValues, Propagation};
-use arrivals::{Arrival, Table};
+use arrivals::Table;
 use catch_up::{CatchUps, Wait};
 
 pub(super) use blame::Blame;
 pub(super) use spread::TimeToAll;
-
-/// The reason why a time is known only as a range.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Blur {
-    /// The clients read too rarely before the time limit.
-    RareReads,
-    /// The clients did not read, or read too rarely, after the time limit.
-    #[default]
-    AfterLoad,
-    /// A node refused a read, or let it time out.
-    Unanswered,
-}
-
-impl Blur {
-    /// Returns the main reason why the time of `arrival` is not exact, if it is not.
-    fn of(run: &FinishedRun, arrival: &Arrival) -> Blur {
-        let time = arrival.time;
-        let end_of_load = run.load_period().map_or(0, |period| period.end.nanos());
-        if arrival.unanswered > time.at_least {
-            Blur::Unanswered
-        } else if time.at_least.midpoint(time.upper()) > end_of_load {
-            Blur::AfterLoad
-        } else {
-            Blur::RareReads
-        }
-    }
-}
 
 /// What [`measure`] has found besides the metrics.
 #[derive(Default)]
 pub(super) struct Times {
     /// The catch-up after each fault, by its index, if the workload spreads values.
     pub catch_ups: Vec<(usize, TimeRange)>,
-    /// The reason for the upper end of `time.recovery`.
-    pub recovery_blur: Blur,
+    /// `true` if a node has refused a read of its values, or let it time out.
+    pub has_unanswered_reads: bool,
     /// The values that reached all nodes.
     pub values: Vec<TimeToAll>,
 }
@@ -144,7 +117,6 @@ fn follow_values(
 ) -> Times {
     let added = AddedValues::from_history(&run.history);
 
-    let mut longest_recovery = (0, Blur::default());
     let table = Table::build(run, blame, propagation, |node, incarnation, arrival_of| {
         if !run.history.nodes[node].checked {
             return;
@@ -155,16 +127,13 @@ fn follow_values(
                 && found.whereabouts.get(value, node) != Presence::NotRequired
             {
                 let arrival = arrival_of(value);
-                let at_most = catch_ups.add(Wait {
+                catch_ups.add(Wait {
                     node,
                     since: acked.max(incarnation.since),
                     until: arrival.time,
                     down: incarnation.down,
                     is_certain: !arrival.may_have_kept,
                 });
-                if at_most > longest_recovery.0 {
-                    longest_recovery = (at_most, Blur::of(run, &arrival));
-                }
             }
         }
     });
@@ -172,7 +141,7 @@ fn follow_values(
     let of_faults = catch_ups.times();
     Times {
         catch_ups: Vec::from_iter(of_faults.filter_map(|(fault, time)| Some((fault?, time)))),
-        recovery_blur: longest_recovery.1,
+        has_unanswered_reads: table.has_unanswered_reads(),
         values: spread::measure(run, requirements, &table, &added, found),
     }
 }

@@ -6,8 +6,8 @@ use swelkie_checkers::set::Presence;
 use swelkie_checkers::{Metrics, Nanos, TimeRange, ValueId, Verdict, set_full};
 use swelkie_engine::FinishedRun;
 
+use super::Requirements;
 use super::arrivals::Table;
-use super::{Blur, Requirements};
 use crate::check::metrics::has_finished_recovery;
 use crate::propagation::AddedValues;
 
@@ -17,8 +17,6 @@ pub(in crate::check) struct TimeToAll {
     pub time: TimeRange,
     /// The node that is known to have lacked the value for longest.
     pub slowest: usize,
-    /// The reason for the upper end of `time`.
-    pub blur: Blur,
 }
 
 /// The lower and the upper ends of some times.
@@ -75,13 +73,11 @@ pub(super) fn measure(
         let mut own = Sample::default();
         let mut recipient_count: usize = 0;
         let mut slowest = (0, 0);
-        let mut latest = (0, Blur::default());
         for node in found.whereabouts.recipients(value) {
             let arrival = table.arrival(value, node);
             let (at_least, at_most) = (arrival.time.at_least, arrival.time.upper());
             recipient_count += 1;
             slowest = slowest.max((at_least, node));
-            latest = latest.max((at_most, Blur::of(run, &arrival)));
 
             // The challenges' limits are set for Maelstrom's figure, which goes by the reads alone.
             // But a node must not improve that figure by leaving reads unanswered.
@@ -110,7 +106,6 @@ pub(super) fn measure(
                 value,
                 time,
                 slowest: slowest.1,
-                blur: latest.1,
             });
         }
     }
