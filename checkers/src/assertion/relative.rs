@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use itertools::Itertools as _;
+
 use super::limit::{Comparison, Limit, Operand, ends_in_base_unit, to_validity};
 use super::parse_operand;
 use crate::metrics::Metric;
@@ -29,6 +31,16 @@ impl Margin {
     pub fn judge(&self, baseline: Metric, current: Metric) -> Validity {
         let ends = current.ends().into_iter().zip(self.bounds(baseline));
         to_validity(ends.map(|(value, bound)| self.limit.comparison.holds(value, bound)))
+    }
+
+    /// Returns `true` if the limit is missed wherever the two figures lie within their ranges.
+    #[must_use]
+    pub fn is_certainly_missed(&self, baseline: Metric, current: Metric) -> bool {
+        let mut pairs = current
+            .ends()
+            .into_iter()
+            .cartesian_product(self.bounds(baseline));
+        pairs.all(|(value, bound)| !self.limit.comparison.holds(value, bound))
     }
 
     /// Returns the bound for each of the [ends](Metric::ends) of a figure, given that of the

@@ -660,7 +660,14 @@ fn time_to_all_nodes_can_be_limited_after_the_baseline_was_saved() {
     project.run(0, line);
     assert_says(
         &project.run(2, &format!("{line} --no-messages")),
-        "the messages show when values arrived on only one side",
+        "could follow the values only in the baseline or only now",
+    );
+
+    // Even the lower end of this range is far beyond the baseline.
+    let slow = format!("{line} --no-messages --builtin hub:down=2s");
+    assert_says(
+        &project.run(1, &slow),
+        "Limit not met in cost: median time to all nodes",
     );
 }
 

@@ -123,12 +123,11 @@ fn limit_sentences(test: &TestChanges, about: &str) -> Vec<String> {
     for (outcome, reason) in [
         (
             LimitOutcome::Undecided,
-            "only one end of a range meets it (a higher --rate narrows the range)",
+            "only one end of a range meets it (a higher --rate, also in the baseline, narrows it)",
         ),
         (
             LimitOutcome::Mismatched,
-            "the messages show when values arrived on only one side (if you have changed them on \
-             purpose, make a new baseline)",
+            "for some seed, Swelkie could follow the values only in the baseline or only now",
         ),
         (
             LimitOutcome::Unchecked,
@@ -340,7 +339,7 @@ fn notes(changes: &Changes) -> Vec<String> {
         ),
         (
             tests().any(has_misleading_figures),
-            "not comparable: a run has failed, has served fewer operations, or lacks the figure",
+            "not comparable: a run failed, served less, lacks the figure, or measured it in another way",
         ),
         (
             tests().any(limits_a_range),

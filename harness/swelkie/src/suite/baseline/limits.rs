@@ -108,8 +108,10 @@ pub(super) fn check(
     };
 
     let is_cost_or_time = describe(name).source != Source::Other;
+    let is_mismatched =
+        new.is_measured_differently(old, name) && !margin.is_certainly_missed(baseline, current);
     check.outcome = match margin.judge(baseline, current) {
-        _ if new.is_sound && new.is_measured_differently(old, name) => LimitOutcome::Mismatched,
+        _ if new.is_sound && is_mismatched => LimitOutcome::Mismatched,
         Validity::Invalid => LimitOutcome::Missed,
         // Nodes that lose or refuse values can look cheap and fast.
         _ if !new.is_sound || (is_cost_or_time && new.refuses_more(old)) => LimitOutcome::Unchecked,
