@@ -436,7 +436,7 @@ options! {
     /// Do not write report.html; `swelkie report` can write it later
     NoReport("no-report") => no_report: bool = SWITCH;
 
-    /// Do not record messages. This saves time, but the run has no `propagation` metrics
+    /// Do not record messages. This saves time, but leaves only the reads to time the values
     NoMessages("no-messages") => no_messages: bool = SWITCH;
 
     /// Profile the `tracing` spans of Rust nodes: flame (flame.svg)

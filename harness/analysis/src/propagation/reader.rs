@@ -144,7 +144,7 @@ pub(super) fn skipped(query: &Query, reason: &str) -> Propagation {
     let endpoints = Endpoints::new(query.history, query.services);
     Propagation {
         source: value_source(query, None, false),
-        warnings: vec![format!("skipped the propagation analysis: {reason}")],
+        warnings: vec![format!("the paths of values are unknown: {reason}")],
         skipped: true,
         doubt: None,
         added,

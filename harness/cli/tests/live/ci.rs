@@ -132,7 +132,7 @@ fn hostile_node_cannot_inject_workflow_commands() {
         "{}",
         describe(&output)
     );
-    assert!(text(&output.stdout).contains("\n::warning title=broadcast::skipped the propagation"));
+    assert!(text(&output.stdout).contains("\n::warning title=broadcast::the paths of values"));
     // With JSON on stdout, annotations go to stderr.
     let output = run(
         directory.path(),
