@@ -163,13 +163,15 @@ fn time_that_may_be_too_long_fails_no_limit() {
         options.rate = Some(Rate::PerSecond(20.0));
         options.recovery = Some(Duration::from_secs(3));
         options.latency = Some(Duration::ZERO);
-        options.assert = Some(vec!["broadcast.propagation.time-to-all.max < 1ms".into()]);
     });
 
     let report = run.report_unchecked();
+    assert!(report.propagation.as_ref().unwrap().upper_bounds);
     let slowest = report.time_to_all("max").unwrap();
-    assert!(slowest.to_string().starts_with("at most "), "{slowest}");
-    assert_eq!(report.validity, Validity::Unknown);
+    let within = slowest.at_least.midpoint(slowest.upper());
+    let limit = format!("broadcast.propagation.time-to-all.max < {within}ns");
+    let limited = run.with(|options| options.assert = Some(vec![limit.into()]));
+    assert_eq!(limited.report_unchecked().validity, Validity::Unknown);
 }
 
 #[test]
