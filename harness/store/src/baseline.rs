@@ -91,7 +91,7 @@ pub struct LimitCheck {
 }
 
 /// The result of a [`LimitCheck`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LimitOutcome {
     /// The mean meets the limit.
@@ -102,7 +102,11 @@ pub enum LimitOutcome {
     Undecided,
     /// The messages have shown when values arrived only in the baseline, or only now.
     Mismatched,
-    /// A run is missing, has failed, has refused more values, or lacks the figure.
+    /// The baseline lacks the test or the figure.
+    NotInBaseline,
+    /// The nodes have served clearly less than in the baseline, which makes them look cheap and fast.
+    ServesLess,
+    /// A run is missing, has failed, or lacks the figure.
     Unchecked,
 }
 

@@ -309,10 +309,6 @@ fn other_conditions_are_refused_before_the_first_run() {
         ("--availability majority", "--availability is majority"),
         ("--seed 100", "no result for seed 100, only for 7…9"),
         ("--seed 8", "no result for seed 10"),
-        (
-            "--assert 'net.dropped <= baseline'",
-            "no value of net.dropped for seed 7",
-        ),
     ] {
         let line = format!("suite ci.toml --baseline base.json --store other {flags}");
         assert_says(&project.run(254, &line), expected);
@@ -342,22 +338,57 @@ fn other_kind_of_recovery_refuses_only_limits_on_the_figures_that_it_changes() {
 }
 
 #[test]
-fn test_that_the_baseline_lacks_is_new() {
-    let project = Project::with_baseline();
-    let extra = "[[test]]\nname = 'extra'\nassert = ['ops.ok > baseline']";
-    project.write("ci.toml", &format!("{SUITE}{extra}"));
+fn limit_on_what_the_baseline_lacks_is_incomplete() {
+    const REASON: &str = "because the baseline lacks the test or the figure";
 
+    let project = Project::with_baseline();
     let line = "suite ci.toml --baseline base.json";
+    let summary = project.run(2, &format!("{line} --assert 'net.dropped <= baseline'"));
+    assert_says(summary.lines().next().unwrap(), REASON);
+
+    project.write("ci.toml", &format!("{SUITE}[[test]]\nname = 'extra'\n"));
     assert_says(&project.run(0, line), "the baseline has no result: extra.");
-    assert_says(&project.run(0, &format!("{line} -q")), "were not checked");
-    project.run(0, &format!("{line} --only extra"));
+
+    let limited = project.read("ci.toml") + "assert = ['ops.ok > baseline']";
+    project.write("ci.toml", &limited);
+    for flags in ["", "-q", "--only extra"] {
+        assert_says(&project.run(2, &format!("{line} {flags}")), REASON);
+    }
 
     let arguments = split_words(&format!("{line} --junit junit.xml --ci github"));
     let mut command = common::command(project.path(), &arguments);
     command.env("GITHUB_STEP_SUMMARY", "summary.md");
-    assert!(command.output().unwrap().status.success());
-    assert_says(&project.read("junit.xml"), "were not checked");
-    assert_says(&project.read("summary.md"), "were not checked");
+    assert_eq!(command.output().unwrap().status.code(), Some(2));
+    assert_says(&project.read("junit.xml"), REASON);
+    assert_says(&project.read("summary.md"), REASON);
+}
+
+#[test]
+fn node_that_serves_less_meets_no_limit_on_its_cost() {
+    let project = Project::new();
+    let line = format!(
+        "{TEST} --builtin flood --seed 1 --stress-count 3 \
+         --assert 'net.servers.msgs-per-op <= baseline + 10%'"
+    );
+    project.run(0, &format!("{line} --save-baseline base.json"));
+
+    let saved: Value = serde_json::from_str(&project.read("base.json")).unwrap();
+    let check = |factor: f64, status| {
+        let mut baseline = saved.clone();
+        for run in baseline["tests"][0]["runs"].as_array_mut().unwrap() {
+            for (name, figure) in run["figures"].as_object_mut().unwrap() {
+                if name.starts_with("ops.") && name.ends_with(".ok") {
+                    *figure = ((figure.as_f64().unwrap() * factor) as u64).into();
+                }
+            }
+        }
+        project.write("edited.json", &baseline.to_string());
+        project.run(status, &format!("{line} --baseline edited.json"))
+    };
+
+    let summary = check(9.0, 2);
+    assert_says(summary.lines().next().unwrap(), "the nodes served less");
+    check(0.5, 0);
 }
 
 #[test]
@@ -399,45 +430,32 @@ fn challenge_is_recognized_in_the_baseline_of_several() {
 }
 
 #[test]
-fn test_that_only_looks_new_is_refused() {
+fn renamed_or_omitted_test_does_not_escape_its_limits() {
     let project = Project::with_baseline();
     let line = "suite ci.toml --baseline base.json";
     let renamed = SUITE.replace("\"cost\"", "\"price\"");
     project.write("ci.toml", &renamed);
-    assert_says(&project.run(254, line), "which lacks it, but has `cost`");
-    project.run(254, &format!("{line} --only price"));
-    project.run(254, &format!("{line} --shard 2/2"));
+    project.run(2, line);
+    project.run(2, &format!("{line} --only price"));
 
     project.write("ci.toml", &renamed.replace("later", "last"));
-    project.run(254, line);
-    project.write(
-        "ci.toml",
-        &renamed
-            .replace("later", "last")
-            .replace("assert", "# assert"),
-    );
     assert_says(&project.run(254, line), "none of the suite's tests");
 
     project.write("ci.toml", SUITE);
     project.save("suite ci.toml --baseline none --only later --store part");
     for baseline in ["base.json", "part/suite/ci-1"] {
-        let error = project.run(254, &format!("suite ci.toml --baseline {baseline}"));
-        assert_says(&error, "made from a part of the suite");
+        project.run(2, &format!("suite ci.toml --baseline {baseline}"));
     }
 }
 
 #[test]
 fn test_that_was_skipped_before_a_bug_fix_runs_without_a_comparison() {
     let project = Project::new();
-    project.run(
-        1,
-        "suite ci.toml --builtin broken-never-gossip --save-baseline base.json",
-    );
+    project.save("suite ci.toml --builtin broken-never-gossip --baseline none");
 
     let line = "suite ci.toml --baseline base.json --only later";
     assert_says(&project.run(0, line), "the baseline has no result: later.");
-    let error = project.run(254, &format!("{line} --assert 'ops.ok >= baseline'"));
-    assert_says(&error, "skipped or did not finish");
+    project.run(2, &format!("{line} --assert 'ops.ok >= baseline'"));
 }
 
 #[test]
@@ -660,7 +678,7 @@ fn time_to_all_nodes_can_be_limited_after_the_baseline_was_saved() {
     project.run(0, line);
     assert_says(
         &project.run(2, &format!("{line} --no-messages")),
-        "could follow the values only in the baseline or only now",
+        "values could be followed on only one side",
     );
 
     // Even the lower end of this range is far beyond the baseline.

@@ -171,11 +171,8 @@ fn baselines_still_judge_a_node() {
         // The stable latency has a different upper end now, so that limit needs a new baseline.
         let command = "suite cost.toml --no-store --baseline baseline.json";
         let outdated = project.run(command);
-        assert_eq!(outdated.status, 254, "{outdated}");
-        assert!(
-            outdated.stderr.contains("make a new baseline"),
-            "{outdated}"
-        );
+        assert_eq!(outdated.status, 2, "{outdated}");
+        assert!(outdated.stdout.contains("--save-baseline"), "{outdated}");
 
         let suite = project.read("cost.toml");
         let limit = r#""broadcast.stable-latency.max <= baseline + 100ms","#;
@@ -254,8 +251,8 @@ fn run_with_a_limit_on_the_recovery_opens_with_a_range_and_a_changed_rule() {
                  --time-limit 1 --rate 5 --recovery 1 --no-store --baseline run-baseline.json \
                  --assert time.recovery<=baseline",
             );
-            assert_eq!(relative.status, 254, "{relative}");
-            assert!(relative.stderr.contains("no value of time.recovery"));
+            assert_eq!(relative.status, 2, "{relative}");
+            assert!(relative.stdout.contains("the figure: time.recovery"));
             checked += 1;
         }
     }

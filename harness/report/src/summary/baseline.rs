@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools as _;
 use swelkie_checkers::assertion::format_change;
 use swelkie_checkers::{Metric, TimeRange, catalog};
 use swelkie_protocol::text::{counted, excerpt, list, three_digits};
@@ -120,30 +121,46 @@ fn limit_sentences(test: &TestChanges, about: &str) -> Vec<String> {
         lines.push(line + ".");
     }
 
-    for (outcome, reason) in [
-        (
-            LimitOutcome::Undecided,
-            "only one end of a range meets it (a higher --rate, also in the baseline, narrows it)",
-        ),
-        (
-            LimitOutcome::Mismatched,
-            "for some seed, Swelkie could follow the values only in the baseline or only now",
-        ),
-        (
-            LimitOutcome::Unchecked,
-            "a run has failed, refused values, is missing or lacks the figure",
-        ),
-    ] {
+    let limits = test.limits.iter().map(|limit| limit.outcome).unique();
+    for (outcome, (reason, help)) in limits.filter_map(|each| Some((each, obstacle(each)?))) {
         let limits = test.limits.iter().filter(|limit| limit.outcome == outcome);
         let labels: BTreeSet<String> = limits.map(|limit| label(&limit.metric)).collect();
-        if !labels.is_empty() {
-            let labels = list(&Vec::from_iter(labels), MAX_LISTED);
-            lines.push(format!(
-                "Limit undecided{about}, because {reason}: {labels}."
-            ));
-        }
+        let labels = list(&Vec::from_iter(labels), MAX_LISTED);
+        lines.push(format!(
+            "Limit undecided{about}, because {reason}: {labels}.{help}"
+        ));
     }
     lines
+}
+
+/// Returns the reason why a limit with this `outcome` is neither met nor missed, and a sentence with
+/// advice, which may be empty.
+fn obstacle(outcome: LimitOutcome) -> Option<(&'static str, &'static str)> {
+    Some(match outcome {
+        LimitOutcome::Met | LimitOutcome::Missed => return None,
+        LimitOutcome::Undecided => (
+            "only one end of a range meets it",
+            " A higher --rate, also in the baseline, narrows the range.",
+        ),
+        LimitOutcome::Mismatched => (
+            "values could be followed on only one side",
+            " For some seed, the time is exact only in the baseline, or only now.",
+        ),
+        LimitOutcome::NotInBaseline => (
+            "the baseline lacks the test or the figure",
+            " To make a new baseline, pass --save-baseline FILE in place of --baseline.",
+        ),
+        LimitOutcome::ServesLess => ("the nodes served less than in the baseline", ""),
+        LimitOutcome::Unchecked => ("a run has failed, is missing or lacks the figure", ""),
+    })
+}
+
+/// Returns a headline that says why the first undecided limit of `test` is undecided, if it has one.
+#[must_use]
+pub fn undecided_headline(test: &TestChanges) -> Option<String> {
+    let mut limits = test.limits.iter();
+    let (reason, _) = limits.find_map(|limit| obstacle(limit.outcome))?;
+    Some(format!("a limit is undecided, because {reason}"))
 }
 
 /// Formats the mean of `metric` in `test` with its change, as in `155 ms on average (+12%)`.

@@ -9,7 +9,6 @@ use serde::Serialize;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_protocol::text::counted;
 
-use super::baseline::unchecked_limits;
 use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestResults, format_seeds};
 
 /// The failed runs that share a kind of anomaly, displayed as `lost in 3 runs (seeds 4, 19, 33)`.
@@ -130,10 +129,6 @@ pub(super) fn named_warnings(
         for line in own_lines {
             lines.push(format!("{}: {line}", test.test.name));
         }
-    }
-
-    for TestResults { test, .. } in tests {
-        lines.extend(unchecked_limits(test).map(|line| format!("{}: {line}", test.name)));
     }
 
     lines.extend(merge_warnings(tests.iter().flat_map(|test| test.runs)).coverage_lines());

@@ -9,7 +9,6 @@ use swelkie_report::ci;
 use swelkie_report::summary::baseline::describe_limits;
 
 use super::aggregate::weak_pass_warnings;
-use super::baseline::unchecked_limits;
 use super::{Counts, Results, RunOutcome, RunResult, RunStatus, RunSummary, TestCase};
 
 /// Converts a run for CI reports. Returns `None` if the run's report was not kept (see
@@ -46,10 +45,7 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     cases.extend(incomplete_case(results));
 
     for test in &results.tests {
-        let mut warnings = weak_pass_warnings(test.runs);
-        if test.runs.iter().all(RunResult::passed) {
-            warnings.extend(unchecked_limits(test.test).map(str::to_owned));
-        }
+        let warnings = weak_pass_warnings(test.runs);
         let limits = test.changes.iter().flat_map(describe_limits).join(" ");
         let (status, headline) = match (test.relative_validity(), test.gap()) {
             (Validity::Invalid, _) => (ci::Status::Failed, limits),

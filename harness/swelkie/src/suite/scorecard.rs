@@ -41,7 +41,7 @@ struct Score {
 enum Shortfall {
     NotMet,
     NotMeasured,
-    /// The time is a range, of which only a part meets the limit.
+    /// The figure neither meets nor misses the limit.
     Undecided,
 }
 
@@ -243,8 +243,11 @@ fn relative_scores(changes: &TestChanges) -> impl Iterator<Item = Score> {
         shortfall: match limit.outcome {
             LimitOutcome::Met => None,
             LimitOutcome::Missed => Some(Shortfall::NotMet),
-            LimitOutcome::Undecided | LimitOutcome::Mismatched => Some(Shortfall::Undecided),
             LimitOutcome::Unchecked => Some(Shortfall::NotMeasured),
+            LimitOutcome::Undecided
+            | LimitOutcome::Mismatched
+            | LimitOutcome::NotInBaseline
+            | LimitOutcome::ServesLess => Some(Shortfall::Undecided),
         },
         is_lower_bound: false,
     })

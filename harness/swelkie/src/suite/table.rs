@@ -142,6 +142,20 @@ fn only_additions_failed(results: &Results) -> bool {
 pub(super) fn headline(results: &Results) -> String {
     let counts = Counts::from_runs(results.runs());
     let runs = format_run_counts(counts);
+
+    // An undecided limit also skips the tests that need its test, so it is the reason to give.
+    let passed = results
+        .tests
+        .iter()
+        .filter(|test| test.runs.iter().all(RunResult::passed));
+    let mut changes = passed.flat_map(|test| &test.changes);
+    if counts.passed + counts.skipped == counts.total()
+        && !results.tests.iter().any(TestResults::has_failed)
+        && let Some(headline) = changes.find_map(summary::baseline::undecided_headline)
+    {
+        return headline;
+    }
+
     if results.tests.len() <= 1 {
         let validity = results.tests.first().map(TestResults::relative_validity);
         return match validity {

@@ -33,6 +33,13 @@ pub(in crate::suite) fn compare_test(
         TestBaseline::First => return None,
         TestBaseline::New => {
             changes.is_new = true;
+            for limit in test.spec.assertions() {
+                let outcome = LimitOutcome::NotInBaseline;
+                let check = limit
+                    .margin()
+                    .map(|margin| limits::unchecked(limit.name(), margin, outcome));
+                changes.limits.extend(check);
+            }
             return Some(changes);
         }
         TestBaseline::Earlier {

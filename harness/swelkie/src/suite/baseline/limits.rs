@@ -61,11 +61,15 @@ impl TestCase {
     }
 }
 
-/// Returns a warning if `test` is new, and has therefore run without some of its limits.
-pub(in crate::suite) fn unchecked_limits(test: &TestCase) -> Option<&'static str> {
-    let is_new = matches!(test.baseline, Some(TestBaseline::New));
-    (is_new && has_relative_limits(&test.spec))
-        .then_some("the baseline lacks this test, so the limits that refer to it were not checked")
+/// Returns the result of a limit that cannot be checked, for the reason that `outcome` gives.
+pub(super) fn unchecked(name: &str, margin: &Margin, outcome: LimitOutcome) -> LimitCheck {
+    LimitCheck {
+        metric: name.to_owned(),
+        condition: margin.to_string(),
+        outcome,
+        could_be_chance: false,
+        worst_seed: None,
+    }
 }
 
 /// Judges the limit with this `margin` on the metric `name`. The two samples have the same seeds
@@ -76,13 +80,11 @@ pub(super) fn check(
     [old, new]: [&Sample; 2],
     is_complete: bool,
 ) -> LimitCheck {
-    let mut check = LimitCheck {
-        metric: name.to_owned(),
-        condition: margin.to_string(),
-        outcome: LimitOutcome::Unchecked,
-        could_be_chance: false,
-        worst_seed: None,
-    };
+    let mut check = unchecked(name, margin, LimitOutcome::Unchecked);
+    if old.runs.iter().any(|run| run.figures.get(name).is_none()) {
+        check.outcome = LimitOutcome::NotInBaseline;
+        return check;
+    }
     if !is_complete {
         return check;
     }
@@ -114,7 +116,10 @@ pub(super) fn check(
         _ if new.is_sound && is_mismatched => LimitOutcome::Mismatched,
         Validity::Invalid => LimitOutcome::Missed,
         // Nodes that lose or refuse values can look cheap and fast.
-        _ if !new.is_sound || (is_cost_or_time && new.refuses_more(old)) => LimitOutcome::Unchecked,
+        _ if !new.is_sound => LimitOutcome::Unchecked,
+        _ if is_cost_or_time && (new.refuses_more(old) || new.serves_less(old)) => {
+            LimitOutcome::ServesLess
+        }
         Validity::Unknown => LimitOutcome::Undecided,
         Validity::Valid => {
             check.outcome = LimitOutcome::Met;

@@ -31,8 +31,8 @@ use super::{Seeds, TestCase, format_seeds};
 
 pub(super) use changes::{compare_test, summarize};
 pub use identity::TestId;
+pub(super) use limits::relative_limits;
 pub use limits::{has_relative_limits, remove_relative_limits, verify_relative_limits};
-pub(super) use limits::{relative_limits, unchecked_limits};
 pub use read::{ReadBaselineError, embed_input_files};
 pub use records::judge_only_run;
 pub(super) use records::{discard_records, exit_status, is_worst, settle_records};
@@ -73,7 +73,7 @@ struct EarlierTest {
 pub enum TestBaseline {
     /// Nothing, because the command is making a baseline.
     First,
-    /// Nothing, because the test has been added since the baseline was made, or was skipped in it.
+    /// Nothing, because the baseline has no run of the test.
     New,
     /// The runs of the same test in the baseline.
     Earlier {
@@ -123,32 +123,10 @@ enum Mismatch {
     #[error("the baseline has none of the suite's tests\nhelp: check its path, or {REMAKE}")]
     OtherSuite,
     #[error(
-        "its limits refer to the baseline, which lacks it, but has `{}`\n\
-         help: if you have renamed or removed a test, {REMAKE}",
-        short(.0)
-    )]
-    Renamed(String),
-    #[error(
-        "its limits refer to the baseline, which was made from a part of the suite without it\n\
-         help: run the same part, or {REMAKE}"
-    )]
-    LeftOut,
-    #[error(
-        "its limits refer to the baseline, in which it was skipped or did not finish\n\
-         help: select the other tests with --only, or {REMAKE}"
-    )]
-    NoRuns,
-    #[error(
         "the baseline's run with seed {seed} failed, so no limit can refer to it\n\
          help: with a node that works, {REMAKE}"
     )]
     Failed { seed: u64 },
-    #[error(
-        "the baseline has no value of {metric} for seed {seed}\n\
-         help: the limit, or the way in which it is measured, may be newer than the baseline\n\
-         help: {REMAKE}"
-    )]
-    Figure { metric: String, seed: u64 },
     #[error(
         "the baseline had another kind of recovery, which changes {0}\n\
          help: adding a limit can change that kind; with the limits that you have now, {REMAKE}"
@@ -170,9 +148,8 @@ impl Baseline {
     /// the tests of the suite, whether they are selected or not.
     ///
     /// # Errors
-    /// Returns an error if the baseline is not that of a suite, if a test has other conditions than
-    /// its counterpart, or if the baseline lacks a figure that a limit
-    /// refers to. Only a test that is clearly new may lack its figures.
+    /// Returns an error if the baseline is not that of a suite, or if a test has other conditions
+    /// than its counterpart.
     pub fn pair_suite(&self, tests: &mut [TestCase], all: &[TestId]) -> Result<(), MismatchError> {
         let earlier_ids: Vec<TestId> = self
             .tests
@@ -180,27 +157,17 @@ impl Baseline {
             .filter_map(|test| test.id.clone())
             .collect();
         let find = |id: &TestId| id.find(all, &earlier_ids);
-        let remaining: BTreeSet<usize> = all.iter().filter_map(find).collect();
-        let vanished = (0..self.tests.len()).find(|index| !remaining.contains(index));
+        let has_common_test = all.iter().any(|id| find(id).is_some());
 
         for test in tests {
             if earlier_ids.len() < self.tests.len() {
                 return Err(Mismatch::NotASuite.of(test));
             }
-            if remaining.is_empty() {
+            if !has_common_test {
                 return Err(Mismatch::OtherSuite.of(test));
             }
 
-            // A new test runs without its limits, so rule out that it only looks new.
             let index = test.id.as_ref().and_then(find);
-            if index.is_none() && has_relative_limits(&test.spec) {
-                if let Some(vanished) = vanished {
-                    return Err(Mismatch::Renamed(self.tests[vanished].name.clone()).of(test));
-                }
-                if self.partial {
-                    return Err(Mismatch::LeftOut.of(test));
-                }
-            }
             self.pair(test, index.map(|index| &self.tests[index]))?;
         }
         Ok(())
@@ -231,14 +198,14 @@ impl Baseline {
         runs.next().map_or(0, |run| run.seed)
     }
 
-    /// Pairs `test` with `earlier`, or marks it as new if there is none.
+    /// Pairs `test` with `earlier`, or marks it as new if there is none that has runs.
     fn pair(
         &self,
         test: &mut TestCase,
         earlier: Option<&EarlierTest>,
     ) -> Result<(), MismatchError> {
         test.baseline_source = Some(self.source.clone());
-        let Some(earlier) = earlier else {
+        let Some(earlier) = earlier.filter(|earlier| !earlier.runs.is_empty()) else {
             test.baseline = Some(TestBaseline::New);
             return Ok(());
         };
@@ -255,13 +222,6 @@ impl EarlierTest {
     }
 
     fn pair(&self, test: &mut TestCase) -> Result<(), Mismatch> {
-        if self.runs.is_empty() {
-            if has_relative_limits(&test.spec) {
-                return Err(Mismatch::NoRuns);
-            }
-            test.baseline = Some(TestBaseline::New);
-            return Ok(());
-        }
         let conditions = Conditions::new(&self.spec, &test.spec);
         if let Some(difference) = conditions.differences().next() {
             return Err(Mismatch::Conditions(difference));
@@ -297,7 +257,7 @@ impl EarlierTest {
     }
 
     /// Checks that `test` shares a seed with this test, whose seeds are `known`, and that every one
-    /// of its runs has the figures that its limits refer to.
+    /// of its runs has a counterpart to which its limits can refer.
     fn check_seeds(&self, test: &TestCase, known: &BTreeSet<u64>) -> Result<(), Mismatch> {
         let missing = |seed| Mismatch::Seed {
             seed,
@@ -311,16 +271,12 @@ impl EarlierTest {
             return Err(missing(test.spec.seed().0));
         }
 
-        for limit in relative_limits(&test.spec) {
+        if has_relative_limits(&test.spec) {
             // Even endless seeds soon reach one that the baseline lacks.
             for seed in (0..).map_while(|index| test.seeds.get(index)) {
                 let run = RunFigures::find(&self.runs, seed, 1).ok_or_else(|| missing(seed))?;
                 if !run.is_sound() {
                     return Err(Mismatch::Failed { seed });
-                }
-                if run.figures.get(limit.name()).is_none() {
-                    let metric = limit.name().to_owned();
-                    return Err(Mismatch::Figure { metric, seed });
                 }
             }
         }

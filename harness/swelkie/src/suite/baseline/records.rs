@@ -9,7 +9,7 @@ use std::path::Path;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_report::render::REPORT;
 use swelkie_report::shell::quote;
-use swelkie_report::summary::baseline::describe_limits;
+use swelkie_report::summary::baseline::{describe_limits, undecided_headline};
 use swelkie_spec::Keep;
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
@@ -44,9 +44,9 @@ pub fn judge_only_run(test: &TestCase, report: &mut Report) -> io::Result<()> {
         let text = describe_limits(&changes).join(" ");
         report.validity = validity;
         report.exit_status = status;
-        report.headline = match validity {
-            Validity::Invalid => "a limit that refers to the baseline is not met".to_owned(),
-            _ => "a limit that refers to the baseline cannot be decided".to_owned(),
+        report.headline = match undecided_headline(&changes) {
+            Some(headline) if validity == Validity::Unknown => headline,
+            _ => "a limit that refers to the baseline is not met".to_owned(),
         };
         report
             .anomalies
