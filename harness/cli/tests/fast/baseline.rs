@@ -183,7 +183,10 @@ fn limit_applies_to_the_mean_and_not_to_each_run() {
         &summary,
         "the mean of 3 runs misses a limit that refers to the baseline",
     );
-    assert_says(&summary, "Chance could explain that, so try more seeds");
+    assert_says(
+        &summary,
+        "save a baseline of your earlier node with --stress-count 20",
+    );
     assert_says(&summary, "worst run cost, seed 8");
 }
 

@@ -115,7 +115,11 @@ fn limit_sentences(test: &TestChanges, about: &str) -> Vec<String> {
         if let Some(limit) = missed.next() {
             line += &format!(", but it must be {}", safe(&limit.condition));
             if limit.could_be_chance {
-                line += ". Chance could explain that, so try more seeds, also in the baseline";
+                let count = test.paired_runs.saturating_mul(4).max(20);
+                line += &format!(
+                    ". Chance could explain that. To find out, save a baseline of your earlier node \
+                     with --stress-count {count}, and pass that flag here too"
+                );
             }
         }
         lines.push(line + ".");
