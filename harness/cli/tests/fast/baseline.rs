@@ -504,22 +504,25 @@ fn saved_baseline_is_reproducible_and_has_nothing_private() {
 }
 
 #[test]
-fn baseline_is_replaced_only_by_a_complete_result_within_its_limits() {
+fn baseline_is_replaced_only_by_a_complete_pass() {
     let project = Project::with_baseline();
     let before = project.read("base.json");
     let line = "suite ci.toml --seed 7 --builtin flood-retry --save-baseline base.json";
 
     let output = project.run(1, &format!("{line} --baseline base.json"));
-    assert_says(&output, "base.json was not written, because a limit");
+    assert_says(&output, "base.json was not written");
     project.run(0, &format!("{line} --shard 1/2 --store parts"));
     project.run(2, "merge parts --save-baseline base.json");
     let output = project.run(0, &format!("{line} --only cost"));
-    assert_says(&output, "it has tests that did not run now");
-    let output = project.run(
-        1,
-        "suite ci.toml --builtin broken-never-gossip --save-baseline base.json",
-    );
-    assert_says(&output, "a run has failed");
+    assert_says(&output, "only a part ran now");
+    for failure in [
+        "suite ci.toml --builtin broken-never-gossip",
+        "suite ci.toml --assert 'net.servers.msgs < 1'",
+        "test -w broadcast --sim --seed 1 --builtin broken-never-gossip",
+    ] {
+        let output = project.run(1, &format!("{failure} -q --save-baseline base.json"));
+        assert_says(&output, "not written, because the result is not a pass");
+    }
     assert_eq!(project.read("base.json"), before);
 
     // Without `--baseline`, the user accepts the regression.

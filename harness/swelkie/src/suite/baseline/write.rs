@@ -3,7 +3,6 @@
 use std::io;
 use std::path::Path;
 
-use swelkie_store::baseline::Changes;
 use swelkie_store::report::Report;
 use swelkie_store::{ExitStatus, regular_file};
 
@@ -12,22 +11,16 @@ use super::read::SUITE_FILE;
 use super::{Baseline, EarlierTest};
 use crate::suite::figures::RunFigures;
 use crate::suite::json::VERSION;
-use crate::suite::{Counts, Results, RunSummary, TestCase};
+use crate::suite::{Results, RunSummary, TestCase};
 
 /// The reason why results must not replace a baseline.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub enum Unfit {
-    /// The results lack runs that another attempt may have.
-    #[error("not all runs have finished")]
-    Unfinished,
-    /// A limit that refers to the earlier baseline was missed or undecided.
-    #[error("a limit that refers to the baseline is missed or undecided")]
-    MissedLimit,
-    /// The results would replace a baseline, although the nodes did not do their job.
-    #[error("a run has failed; to replace the baseline anyway, delete it first")]
-    Failed,
-    /// The results would replace a baseline that has tests which the command has left out.
-    #[error("it has tests that did not run now; to replace it anyway, delete it first")]
+    /// The command has not passed.
+    #[error("the result is not a pass")]
+    NotPassed,
+    /// The results of some tests would replace the baseline of a whole suite.
+    #[error("it has a whole suite, and only a part ran now; to replace it anyway, delete it first")]
     Partial,
 }
 
@@ -35,26 +28,18 @@ impl Baseline {
     /// Returns the baseline for the `results` of a suite or a sweep.
     ///
     /// # Errors
-    /// Returns an error if the results are unfit to be a baseline.
+    /// Returns an error unless the results have passed.
     pub fn of_results(results: &Results) -> Result<Baseline, Unfit> {
-        // Runs that were skipped because of a failure are a property of the node, and not of this
-        // attempt.
-        let counts = Counts::from_runs(results.runs());
-        let is_cut_short = counts.skipped > 0 && counts.failed == 0;
-        check_fit(
-            results.exit_status,
-            results.baseline.as_ref(),
-            is_cut_short || !results.shard_problems.is_empty(),
-        )?;
+        check_passed(results.exit_status)?;
         Ok(Baseline::new(results))
     }
 
     /// Returns the baseline for the `report` of the only run of `test`.
     ///
     /// # Errors
-    /// Returns an error if the run is unfit to be a baseline.
+    /// Returns an error unless the run has passed.
     pub fn of_run(test: &TestCase, report: &Report) -> Result<Baseline, Unfit> {
-        check_fit(report.exit_status, report.baseline.as_ref(), false)?;
+        check_passed(report.exit_status)?;
 
         let summary = RunSummary::new(report.clone(), test, false);
         let run = RunFigures::of_summary(report.spec.seed().0, 1, &summary);
@@ -67,20 +52,13 @@ impl Baseline {
         })
     }
 
-    /// Checks that nothing of value is lost if this baseline replaces the `earlier` one.
+    /// Checks that this baseline may replace the `earlier` one.
     ///
     /// # Errors
-    /// Returns an error if a run has newly failed, or if tests of `earlier` were left out.
+    /// Returns an error if `earlier` has a whole suite, and this baseline has only a part.
     pub fn may_replace(&self, earlier: &Baseline) -> Result<(), Unfit> {
-        // A test that is meant to catch a bug has anomalies in both.
-        let is_sound = |test: &EarlierTest| test.runs.iter().all(RunFigures::is_sound);
-        for old in &earlier.tests {
-            let mut tests = self.tests.iter();
-            match tests.find(|test| test.name == old.name) {
-                Some(new) if is_sound(old) && !is_sound(new) => return Err(Unfit::Failed),
-                None if self.partial => return Err(Unfit::Partial),
-                _ => {}
-            }
+        if self.partial && !earlier.partial {
+            return Err(Unfit::Partial);
         }
         Ok(())
     }
@@ -123,15 +101,9 @@ impl EarlierTest {
     }
 }
 
-fn check_fit(status: ExitStatus, changes: Option<&Changes>, lacks_runs: bool) -> Result<(), Unfit> {
-    if status > ExitStatus::Failure {
-        // The command was interrupted, or a run could not be executed.
-        Err(Unfit::Unfinished)
-    } else if changes.is_some_and(|changes| !changes.meets_limits()) {
-        Err(Unfit::MissedLimit)
-    } else if lacks_runs {
-        Err(Unfit::Unfinished)
-    } else {
-        Ok(())
+fn check_passed(status: ExitStatus) -> Result<(), Unfit> {
+    match status {
+        ExitStatus::Success => Ok(()),
+        _ => Err(Unfit::NotPassed),
     }
 }
