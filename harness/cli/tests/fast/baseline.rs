@@ -896,3 +896,23 @@ fn unusable_baseline_gets_one_error() {
         "neither the results.json",
     );
 }
+
+#[test]
+fn saved_baseline_has_no_absolute_path() {
+    let project = Project::new();
+    let [here, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let test = |parent: &TempDir, flags: &str| {
+        let data = parent.path().join("data");
+        fs::create_dir(&data).unwrap();
+        format!(
+            "test -w echo --bin '{}' --node-count 1 --time-limit 200ms --rate 50 --seed 1 \
+             --no-store --initial-data '{}' {flags} -- node echo",
+            env!("CARGO_BIN_EXE_swelkie"),
+            data.display()
+        )
+    };
+
+    project.run(0, &test(&here, "--save-baseline base.json"));
+    assert!(!project.read("base.json").contains('/'));
+    project.run(0, &test(&elsewhere, "--baseline base.json"));
+}

@@ -94,7 +94,26 @@ pub(super) fn recorded(spec: &RunSpec) -> RunSpec {
     for program in spec.bin.iter_mut().chain(&mut spec.server).flatten() {
         program.path = program.path.file_name().unwrap_or_default().into();
     }
+    shorten_paths(&mut spec);
     spec
+}
+
+/// Replaces the path of the initial data and of the client by one that is the same in any checkout.
+/// That is the path from the current directory or, for anything outside it, only the last name.
+fn shorten_paths(spec: &mut RunSpec) {
+    let initial_data = spec.initial_data.iter_mut().flatten();
+    for path in initial_data
+        .map(|data| &mut data.path)
+        .chain(&mut spec.client)
+    {
+        // `data`, `./data/` and a link to it are the same directory.
+        if let Ok(canonical) = path.canonicalize() {
+            *path = relative_to_current_dir(&canonical).to_owned();
+        }
+        if path.is_absolute() {
+            *path = path.file_name().unwrap_or_default().into();
+        }
+    }
 }
 
 /// Returns the conditions of `spec` in a form that does not depend on how they were written.
@@ -103,17 +122,7 @@ fn normalize(spec: &RunSpec) -> Value {
     for &key in FREE {
         spec.unset(key);
     }
-
-    // `data`, `./data/` and a link to it are the same directory.
-    let initial_data = spec.initial_data.iter_mut().flatten();
-    for path in initial_data
-        .map(|data| &mut data.path)
-        .chain(&mut spec.client)
-    {
-        if let Ok(canonical) = path.canonicalize() {
-            *path = relative_to_current_dir(&canonical).to_owned();
-        }
-    }
+    shorten_paths(&mut spec);
 
     // A required share of operations is a limit, but `majority` adds a fault.
     let has_majority = spec.availability().contains(&Availability::Majority);
