@@ -71,6 +71,9 @@ const DESCRIPTIONS: &[Description] = &[
     TIME_TO_REPLY,
     reply("ops.*.latency.*"),
     new("ops.rate", MetricKind::Number),
+    new("ops.refused", MetricKind::Share)
+        .better(Direction::Lower)
+        .label("refused requests"),
     new("availability", MetricKind::Share)
         .better(Direction::Higher)
         .label("successful operations"),

@@ -12,6 +12,8 @@ pub const MESSAGES_PER_OPERATION: &str = "net.servers.msgs-per-op";
 pub const BYTES_PER_OPERATION: &str = "net.servers.bytes-per-op";
 /// The name of the metric for the nodes that got several requests of one type, and answered none.
 pub const NEVER_ANSWERING: &str = "nodes.never-answering";
+/// The name of the metric for the highest share of one type of request that got an error.
+pub const REFUSED: &str = "ops.refused";
 
 /// Returns the catalog of the metrics that a run of `workload` can report.
 #[must_use]
@@ -50,6 +52,7 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
     catalog.add("recovery.rounds");
     catalog.add(node_assertions::EVALUATED);
     catalog.add(NEVER_ANSWERING);
+    catalog.add(REFUSED);
     catalog.add_all("nodes", &["restarts", "exits", "crashed"]);
 }
 

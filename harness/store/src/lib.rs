@@ -34,6 +34,8 @@ pub mod timeline;
 mod tree;
 mod warning;
 
-pub use catalog::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION, NEVER_ANSWERING, metric_catalog};
+pub use catalog::{
+    BYTES_PER_OPERATION, MESSAGES_PER_OPERATION, NEVER_ANSWERING, REFUSED, metric_catalog,
+};
 pub use exit_status::ExitStatus;
 pub use run::{RunError, Watcher};

@@ -16,6 +16,7 @@ use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_protocol::Time;
 
 use super::nodes::exits;
+use super::progress::refusals;
 use super::progress::unanswered::{self, Ignored};
 use super::ruling::Gaps;
 use super::times::{self, Blame};
@@ -81,6 +82,7 @@ impl Observations {
         metrics::set(run, &blame, &mut found.metrics);
         let ignored = unanswered::find(run);
         unanswered::set_metric(run, &ignored, &mut found);
+        refusals::set_metric(run, &mut found);
 
         let mut untested = Vec::from_iter(no_survivor(run));
         untested.extend(stopped_early(run));

@@ -364,3 +364,15 @@ fn new_symptom_is_explained_and_gets_advice_only_on_its_own() {
     assert!(run.stdout.contains("Advice b."), "{run}");
     assert!(run.stdout.contains(", as in c\nreproduce"), "{run}");
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn refused_broadcasts_fail_an_added_test() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    let run = project.run(
+        "suite glomers/3b --only '3b burst' --sim --seed 1 --no-store --bin python3 -- picky.py",
+    );
+    assert_eq!(run.status, 1, "{run}");
+    assert!(run.stdout.contains("ops.refused"), "{run}");
+}

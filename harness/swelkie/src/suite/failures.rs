@@ -8,8 +8,8 @@ use swelkie_protocol::text::{counted, grouped};
 use swelkie_report::shell;
 use swelkie_report::show::timeline;
 use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
-use swelkie_store::NEVER_ANSWERING;
 use swelkie_store::report::Report;
+use swelkie_store::{NEVER_ANSWERING, REFUSED};
 
 use super::table::short_name;
 use super::{RunOutcome, RunResult, RunStatus, TestResults, group_anomalies};
@@ -216,9 +216,11 @@ fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
     }
 }
 
-/// Returns `true` if a run failed only because a node never served one type of request.
+/// Returns `true` if a run failed only because its nodes ignored or refused requests.
 fn only_lacks_answers(report: &Report) -> bool {
-    matches!(&report.anomalies[..], [only] if only.metric.as_deref() == Some(NEVER_ANSWERING))
+    let mut metrics = report.anomalies.iter().map(|each| each.metric.as_deref());
+    !report.anomalies.is_empty()
+        && metrics.all(|each| matches!(each, Some(NEVER_ANSWERING | REFUSED)))
 }
 
 /// Writes the mistakes that an added test is meant to catch. Leaves them out if an `earlier` test

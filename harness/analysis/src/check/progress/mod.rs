@@ -15,6 +15,7 @@ mod earlier_outages;
 pub(super) mod hangs;
 pub(super) mod majorities;
 pub(super) mod no_progress;
+pub(super) mod refusals;
 pub(super) mod rounds;
 pub(super) mod stopped_answering;
 pub(super) mod unanswered;

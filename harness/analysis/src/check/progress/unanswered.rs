@@ -371,7 +371,7 @@ fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
 }
 
 /// Returns the error with which a node has replied to `operation`, which has not timed out.
-fn error(operation: &Operation) -> Option<&CauseKind> {
+pub(super) fn error(operation: &Operation) -> Option<&CauseKind> {
     let kind = operation.cause_kind()?;
     (!matches!(kind, CauseKind::NodeDown | CauseKind::MalformedReply)).then_some(kind)
 }
