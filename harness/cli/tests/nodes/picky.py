@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A correct broadcast node that accepts only every fourth value from its clients.
 
-It refuses the other values.
+It refuses the other values. With the arguments `only N`, it refuses only the value N.
 """
 import json
 import sys
@@ -24,7 +24,10 @@ for line in sys.stdin:
         reply["messages"] = list(values)
     elif body["type"] == "broadcast":
         offered += 1
-        if offered % 4 == 1:
+        is_accepted = offered % 4 == 1
+        if sys.argv[1:2] == ["only"]:
+            is_accepted = body["message"] != int(sys.argv[2])
+        if is_accepted:
             values.add(body["message"])
             for peer in peers:
                 gossip = {"type": "gossip", "message": body["message"]}

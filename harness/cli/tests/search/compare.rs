@@ -6,7 +6,7 @@ use std::process::Output;
 use serde_json::Value;
 
 use crate::common::project::Project;
-use crate::common::{nodes_directory, program, quote, redact, split_words, text};
+use crate::common::{nodes_directory, program, quote, quoted_node, redact, split_words, text};
 
 fn compare(directory: &Path, line: &str) -> Output {
     let mut command = program();
@@ -819,4 +819,38 @@ fn live_contenders_run_once() {
         .stdout,
     );
     assert!(out.contains("seeds 1\n"), "{out}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn refused_value_is_lost_unless_the_network_excuses_it() {
+    let project = Project::new();
+    let node = quoted_node("picky.py");
+    project.write_script("picky", &format!("exec python3 {node}"));
+    let line = "compare --sim --bin ./picky --node-count 2 --rate 40 --time-limit 2 --seed 1 \
+                --test-count 1 --no-store";
+
+    let run = project.run(line);
+    assert_eq!(run.status, 1, "{run}");
+    assert!(!run.stdout.contains("100%"), "{run}");
+
+    project.write(
+        "slow.toml",
+        "fault = [{ kind = 'slow', delay = '5ms', at = '1s', for = '1s' }]",
+    );
+    let run = project.run(&format!("{line} --faults slow.toml"));
+    assert_eq!(run.status, 0, "{run}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn setting_that_refuses_a_value_fails_its_confirmation() {
+    // The first seed has only 16 values, so the comparison itself sees no refusal.
+    let run = Project::new().run(&format!(
+        "compare --sim --bin python3 --node-count 2 --rate 40 --time-limit 1 --seed 1 \
+         --test-count 1 --no-store --assert 'ops.ok > 0' --vary n=19,20 -- {} only {{n}}",
+        quoted_node("picky.py")
+    ));
+    assert_eq!(run.status, 1, "{run}");
+    assert!(run.stdout.contains("refused 1 value"), "{run}");
 }

@@ -56,6 +56,9 @@ pub struct RunFigures {
     /// the run that it is compared with, so this is not recorded.
     #[serde(skip)]
     pub(super) is_noisy: bool,
+    /// The number of values that count as lost although the nodes did not acknowledge them.
+    #[serde(skip)]
+    pub(super) refused_values: u64,
 }
 
 impl RunFigures {
@@ -76,6 +79,7 @@ impl RunFigures {
             still_sending: summary.still_sending,
             is_noisy: summary.faults == FaultActivity::Fired
                 || summary.operations.total < FEW_OPERATIONS,
+            refused_values: 0,
         }
     }
 
@@ -90,6 +94,7 @@ impl RunFigures {
             metrics_version: report.metrics_version,
             still_sending: report.still_sending,
             is_noisy: false,
+            refused_values: 0,
         }
     }
 
@@ -138,16 +143,16 @@ impl RunFigures {
         }
     }
 
-    /// Returns the share of the acknowledged values that are in the final reads of all nodes, or
-    /// `None` if the run lacks the final read of a node.
+    /// Returns the share of the acknowledged and the refused values that are in the final reads of all
+    /// nodes, or `None` if the run lacks the final read of a node.
     pub(super) fn reach(&self, workload: &str) -> Option<Proportion> {
         let lost = self
             .figures
             .get(&format!("{workload}.{ACKNOWLEDGED_LOST}"))?;
-        let trials = self.acknowledged(workload).successes;
+        let acknowledged = self.acknowledged(workload).successes;
         Some(Proportion {
-            successes: trials.saturating_sub(lost.as_f64() as u64),
-            trials,
+            successes: acknowledged.saturating_sub(lost.as_f64() as u64),
+            trials: acknowledged + self.refused_values,
         })
     }
 
@@ -173,6 +178,23 @@ impl RunFigures {
         let mut kinds = self.anomalies.keys();
         kinds.all(|kind| kind == AnomalyKind::Assertion.as_str())
     }
+}
+
+/// Returns the number of values that the nodes have neither acknowledged nor spread, although the run
+/// had no fault and lost no message.
+pub(super) fn refused_values(report: &Report) -> u64 {
+    let has_faults = report.faults.iter().any(|fault| fault.start.is_some());
+    if has_faults || report.metrics.count_of("net.dropped.loss") > 0 {
+        return 0;
+    }
+
+    let count = |name: &str| {
+        report
+            .metrics
+            .count_of(&format!("{}.{name}", report.spec.workload()))
+    };
+    let arrived_or_lost = count("propagation.reached-all") + count(ACKNOWLEDGED_LOST);
+    count(ATTEMPTED).saturating_sub(arrived_or_lost.max(count(ACKNOWLEDGED)))
 }
 
 /// Returns the metrics of `report`, unless the run stopped early, at a violation.

@@ -602,12 +602,15 @@ fn describe_reach(nodes: &[&Contender]) -> String {
         return outcome.to_owned();
     };
 
-    // Say "acknowledged value" if some values were not acknowledged. The share leaves out the
-    // values that a node refused, or never received because of a fault.
-    let mut shares = nodes
-        .iter()
-        .filter_map(|node| node.sample.acknowledged.estimate());
-    let value = if shares.any(|share| share < 1.0) {
+    // Say "acknowledged value" if the share leaves out some values, as it does for those that a node
+    // refused or never received during a fault.
+    let is_partial = nodes.iter().any(|node| {
+        let attempted = node.sample.acknowledged.trials;
+        node.sample
+            .reach
+            .is_some_and(|reach| reach.trials < attempted)
+    });
+    let value = if is_partial {
         "acknowledged value"
     } else {
         "value"

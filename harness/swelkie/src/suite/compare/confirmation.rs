@@ -5,9 +5,11 @@
 use serde_json::{Value, json};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_report::summary::safe;
+use swelkie_store::ExitStatus;
 
 use super::Ranking;
 use super::contender::{Contender, ContenderOutcome};
+use crate::suite::figures::refused_values;
 use crate::suite::table::short_name;
 use crate::suite::{Counts, RunResult, TestCase, exit_status};
 
@@ -27,11 +29,20 @@ pub struct Confirmation {
 impl Confirmation {
     /// Returns the run that has failed, if any.
     pub(super) fn failure(&self) -> Option<&RunResult> {
-        self.runs.iter().find(|run| run.failed())
+        let mut runs = self.runs.iter();
+        runs.find(|run| run.failed() || self.refused_values(run) > 0)
+    }
+
+    /// Returns the number of values that count as lost, as they do in the comparison itself.
+    fn refused_values(&self, run: &RunResult) -> u64 {
+        let report = run
+            .report()
+            .filter(|_| self.has_fresh_seed(run) && run.passed());
+        report.map_or(0, refused_values)
     }
 
     pub(super) fn has_passed(&self) -> bool {
-        self.runs.iter().all(RunResult::passed)
+        self.runs.iter().all(RunResult::passed) && self.failure().is_none()
     }
 
     fn has_fresh_seed(&self, run: &RunResult) -> bool {
@@ -47,6 +58,13 @@ impl Confirmation {
             let test = short_name(&self.tests[run.test]);
             format!("the test `{test}` with seed {}", run.seed)
         };
+        let refused = self.refused_values(run);
+        if refused > 0 {
+            return Some(format!(
+                "refused {} {place}",
+                counted(refused, "value", "values")
+            ));
+        }
         let reason = run.description().lines().next().unwrap_or_default();
         Some(format!(
             "failed {place}: {}",
@@ -88,7 +106,10 @@ impl<'a> Ranking<'a> {
     /// Adds the runs that [`Ranking::next_to_confirm`] asked for. `signal` has interrupted them, if
     /// there is one.
     pub fn add_confirmation(&mut self, confirmation: Confirmation, signal: Option<i32>) {
-        let status = exit_status(&confirmation.runs, signal);
+        let mut status = exit_status(&confirmation.runs, signal);
+        if confirmation.failure().is_some() {
+            status = status.max(ExitStatus::Failure);
+        }
         self.results.exit_status = self.results.exit_status.max(status);
         self.confirmations.push(confirmation);
         self.sort();

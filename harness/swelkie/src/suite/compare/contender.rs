@@ -10,7 +10,7 @@ use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
 use super::RankingMetric;
 use super::latency::{Latency, MAX, MEDIAN};
-use crate::suite::figures::{RunFigures, select_figures};
+use crate::suite::figures::{RunFigures, refused_values, select_figures};
 use crate::suite::judge::{self, Occasion, Sample};
 use crate::suite::{RunResult, RunStatus, TestCase, TestResults};
 
@@ -59,6 +59,7 @@ impl<'a> Contender<'a> {
             if let Some(count) = report.metrics.get(&lost) {
                 own.figures.set(&lost, count);
             }
+            own.refused_values = refused_values(report);
             measured.push(own);
         }
 
@@ -223,7 +224,7 @@ impl ContenderOutcome {
 
     pub(super) fn of_run(run: &RunResult) -> ContenderOutcome {
         let status = run.summary().map(|summary| summary.exit_status);
-        match run.status() {
+        let outcome = match run.status() {
             RunStatus::Skipped => ContenderOutcome::Skipped,
             RunStatus::Passed => ContenderOutcome::Passed,
             RunStatus::Failed if status == Some(ExitStatus::Inconclusive) => {
@@ -232,6 +233,12 @@ impl ContenderOutcome {
             RunStatus::Failed => run
                 .report()
                 .map_or(ContenderOutcome::Failed, ContenderOutcome::of_failure),
+        };
+
+        // Refusing a value for no reason must be no better than losing it.
+        match run.report() {
+            Some(report) if refused_values(report) > 0 => outcome.max(ContenderOutcome::LostValues),
+            _ => outcome,
         }
     }
 

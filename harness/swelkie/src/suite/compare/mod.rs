@@ -26,7 +26,7 @@ use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::ExitStatus;
 
 use self::choice::compare_scores;
-use self::contender::{Contender, Spread};
+use self::contender::{Contender, ContenderOutcome, Spread};
 use self::latency::{Latency, MEDIAN};
 use super::{Counts, Results, RunResult, TestCase};
 
@@ -206,6 +206,14 @@ impl<'a> Ranking<'a> {
 
     /// Returns the exit status of the results, ignoring the failures that do not count.
     fn exit_status(&self) -> ExitStatus {
+        // A contender that has refused values has lost them, although its runs are valid.
+        if self
+            .guaranteed()
+            .any(|node| node.outcome == ContenderOutcome::LostValues)
+        {
+            return self.results.exit_status.max(ExitStatus::Failure);
+        }
+
         let has_failures = self
             .guaranteed()
             .flat_map(|node| node.runs)
