@@ -376,3 +376,23 @@ fn refused_broadcasts_fail_an_added_test() {
     assert_eq!(run.status, 1, "{run}");
     assert!(run.stdout.contains("ops.refused"), "{run}");
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn table_shows_that_a_passed_test_served_little() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    let suite = "suite glomers/3b --only '3b several nodes' --sim --seed 1 --no-store";
+    for (node, is_shown) in [
+        ("--bin python3 -- picky.py", true),
+        ("--builtin flood", false),
+    ] {
+        let run = project.run(&format!("{suite} {node}"));
+        assert_eq!(run.status, 0, "{run}");
+        assert_eq!(
+            run.stdout.contains("successful operations"),
+            is_shown,
+            "{run}"
+        );
+    }
+}

@@ -18,7 +18,7 @@ use super::worst::tracked_metrics;
 use super::{FaultActivity, RunResult, RunSummary};
 
 /// The name of the metric for the share of operations that succeeded.
-const AVAILABILITY: &str = "availability";
+pub(super) const AVAILABILITY: &str = "availability";
 
 /// The names of the metrics for the total traffic between nodes.
 pub(super) const MESSAGES: &str = "net.servers.msgs";

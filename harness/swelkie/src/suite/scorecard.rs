@@ -11,11 +11,12 @@ use itertools::Itertools as _;
 use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_checkers::{Metric, Validity, catalog};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
-use swelkie_protocol::units::exact_fraction;
+use swelkie_protocol::units::{exact_fraction, percent};
 use swelkie_report::summary::baseline::format_mean;
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::baseline::{LimitOutcome, TestChanges};
 
+use super::figures::AVAILABILITY;
 use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
 use super::{Results, RunResult, TestResults, group_anomalies};
@@ -23,6 +24,9 @@ use crate::plan::ignored_options;
 
 /// The length at which the name of a metric is truncated.
 const MAX_METRIC_NAME: usize = 48;
+
+/// The share of successful operations below which a test that has passed shows that share.
+const LOW_AVAILABILITY: f64 = 0.9;
 
 const NANOS_PER_MILLI: f64 = 1e6;
 
@@ -61,6 +65,7 @@ pub(super) fn scorecard(results: &Results, shows_relative_limits: bool) -> Optio
     let mut has_lower_bound = false;
     for test in &results.tests {
         let mut scores = scores(test);
+        scores.extend(low_availability(test, &scores));
         has_several_values |= !scores.is_empty() && test.counts().completed() > 1;
         if shows_relative_limits {
             scores.extend(test.changes.iter().flat_map(relative_scores));
@@ -188,6 +193,25 @@ fn scores(test: &TestResults) -> Vec<Score> {
         // the node.
         .filter(|score| test.test.added.is_none() || score.shortfall == Some(Shortfall::NotMet))
         .collect()
+}
+
+/// Returns a line for the share of operations that succeeded, if `test` has passed although that share
+/// was low in some run, and the other `scores` do not show it.
+fn low_availability(test: &TestResults, scores: &[Score]) -> Option<Score> {
+    let label = label(AVAILABILITY);
+    if test.has_failed() || scores.iter().any(|score| score.label == label) {
+        return None;
+    }
+
+    let shares = test
+        .summaries()
+        .filter_map(|run| run.figures.get(AVAILABILITY));
+    let lowest = shares.map(Metric::as_f64).reduce(f64::min)?;
+    (lowest < LOW_AVAILABILITY).then(|| Score {
+        label,
+        measured: percent(lowest),
+        ..Score::default()
+    })
 }
 
 /// Returns the line of `metric`, or `None` if it has neither a limit nor a value worth showing.
