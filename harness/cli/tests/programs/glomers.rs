@@ -396,3 +396,23 @@ fn table_shows_that_a_passed_test_served_little() {
         );
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn log_must_catch_up_after_uneven_latency() {
+    let node = nodes_directory().join("reserving_log.py");
+    for challenge in ["5b", "5c"] {
+        let line = format!(
+            "suite|glomers/{challenge}|--only|{challenge} uneven latency|--sim|--seed|1|--no-store\
+             |--bin|{}",
+            node.display()
+        );
+        let correct = run_swelkie(&line);
+        assert!(correct.starts_with("Passed"), "{correct}");
+        let stuck = run_swelkie(&format!("{line}|--|stuck"));
+        assert!(
+            stuck.starts_with("FAILED") && stuck.contains("kafka.lagging-nodes"),
+            "{stuck}"
+        );
+    }
+}
