@@ -408,7 +408,12 @@ impl LoadedSuite {
         // Keep the seed that the test sets itself, because a regression test depends on it.
         // `--seed` applies only to the tests that set none.
         test.spec.seed = written.spec.seed;
-        test.stress = flags.stress.or(test.stress);
+        // An added test repeats itself only in simulation, where that takes little time.
+        test.stress = if self.is_builtin() && written.added.is_some() && !test.spec.sim() {
+            flags.stress
+        } else {
+            flags.stress.or(test.stress)
+        };
         test.spec
             .drop_unused(|key| self.file.defaults.is_set(key) && !flags.spec.is_set(key));
 

@@ -416,3 +416,12 @@ fn log_must_catch_up_after_uneven_latency() {
         );
     }
 }
+
+#[test]
+fn idle_readers_are_repeated_only_in_simulation() {
+    let line = "suite|glomers/4|--only|4 idle readers|--builtin|g-counter|--seed|1|--dry-run";
+    for (flags, seeds) in [("", "seeds 1"), ("|--sim", "seeds 1…12")] {
+        let plan = run_swelkie(&format!("{line}{flags}"));
+        assert!(plan.lines().next().unwrap().ends_with(seeds), "{plan}");
+    }
+}
