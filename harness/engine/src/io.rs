@@ -381,6 +381,6 @@ pub enum Output {
         /// What happened.
         event: socket::Event,
     },
-    /// The run has ended. Close every process's stdin and kill those still running after 200 ms.
+    /// The run has ended. Close every process's stdin and kill those that do not exit in time.
     Finished,
 }

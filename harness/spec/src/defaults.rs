@@ -311,16 +311,26 @@ impl RunSpec {
     }
 
     /// Returns the time that nodes have to exit at the end of the run.
-    ///
-    /// Many nodes never exit by themselves, and use up the whole timeout. The default is therefore
-    /// shorter when no node needs time to write a profile: in simulations, which do not support
-    /// `--trace`, and in runs whose files are discarded, such as those of a hunt.
     #[must_use]
     pub fn shutdown_timeout(&self) -> Duration {
-        match self.shutdown_timeout {
-            Some(timeout) => timeout,
-            None if self.sim() || self.keep() == Keep::None => Duration::from_millis(200),
-            None => Duration::from_secs(1),
+        self.shutdown_timeout.unwrap_or(RunSpec::SHUTDOWN_TIMEOUT)
+    }
+
+    /// The default of [`RunSpec::shutdown_timeout`].
+    pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+
+    /// Returns `true` if the run starts any process, and so has a shutdown.
+    #[must_use]
+    pub fn has_processes(&self) -> bool {
+        !self.sim() || self.simulates_programs()
+    }
+
+    /// Gives the nodes only a short time to exit, unless the user has chosen one. Many nodes never exit
+    /// by themselves, and would use up the whole timeout in each of the many runs of a search.
+    pub fn shorten_shutdown(&mut self) {
+        if self.has_processes() {
+            self.shutdown_timeout
+                .get_or_insert(Duration::from_millis(200));
         }
     }
 

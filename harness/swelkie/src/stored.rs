@@ -105,6 +105,13 @@ pub fn changed_initial_data(run: &Archive) -> Result<Vec<PathBuf>, MissingInitia
 pub fn stored_spec(run: &Archive) -> RunSpec {
     let mut spec = run.report.spec.clone();
     spec.has_resolved_args = run.report.run.has_resolved_args;
+    // Earlier releases did not record the time to exit, which was shorter in a simulation.
+    if spec.sim() {
+        spec.shorten_shutdown();
+    }
+    spec.shutdown_timeout
+        .take_if(|&mut time| time == RunSpec::SHUTDOWN_TIMEOUT);
+
     let project = project_directory(run);
     if let Some(recorded) = &run.report.run.working_directory
         && *recorded != project

@@ -207,6 +207,7 @@ impl Program for WatchedProgram<'_> {
 
         let mut spec = program.conditions(value, cell);
         spec.seed = Some(seed);
+        spec.shorten_shutdown();
         program
             .add_broadcasts(&mut spec, seed)
             .map_err(RunError::from)?;

@@ -68,4 +68,5 @@ for line in sys.stdin:
             if tick == 3:
                 report("always", "on time", ok=False)
 if mode == "shutdown":
+    time.sleep(0.3)
     report("always", "clean shutdown", ok=False, end="")

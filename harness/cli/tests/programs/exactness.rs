@@ -143,7 +143,7 @@ fn loop_after_eof_is_cut_short_and_leaves_the_run_exact() {
     let exiting = simulate(&mut program(), directory, "--node-count 5 -- exit");
 
     for mode in ["reread", "complain", "spin", "assert-early"] {
-        let arguments = format!("--node-count 5 -- {mode}");
+        let arguments = format!("--node-count 5 --shutdown-timeout 200ms -- {mode}");
         let normal = simulate(&mut program(), directory, &arguments);
         let (slow_exit, others): (Vec<_>, Vec<_>) = normal
             .warnings
@@ -166,7 +166,7 @@ fn tick_at_the_deadline_is_not_a_loop_after_eof() {
     let records = simulate(
         &mut program(),
         build.path(),
-        "--node-count 2 -- assert-tick",
+        "--node-count 2 --shutdown-timeout 200ms -- assert-tick",
     );
     assert!(records.log.contains("tick 1\n") && !records.log.contains("tick 400"));
     assert!(

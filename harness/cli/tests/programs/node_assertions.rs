@@ -1,5 +1,6 @@
 //! Assertions that nodes report on stderr or through an Antithesis SDK.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -114,6 +115,29 @@ fn failure_during_shutdown_counts() {
         let report = asserting(&["shutdown", channel], true).report();
         assert_fails(&report, "clean-shutdown");
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn replay_waits_as_long_for_the_exit_as_its_run_did() {
+    let directory = tempfile::tempdir().unwrap();
+    let run = |arguments: &str| run_command(directory.path(), arguments, "shutdown").0;
+    assert_eq!(run("test --sim --node-count 1 --keep none"), Some(1));
+    assert_eq!(run("test --sim --node-count 1"), Some(1));
+    let is_replay_identical = || swelkie(directory.path(), &["replay"]).status.success();
+    assert!(is_replay_identical());
+
+    // Earlier releases waited for 200 ms, and did not record that.
+    assert_eq!(
+        run("test --sim --node-count 1 --shutdown-timeout 200ms"),
+        Some(0)
+    );
+    let path = directory.path().join("store/latest/results.json");
+    let mut results: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    let spec = results["spec"].as_object_mut().unwrap();
+    spec.remove("shutdown-timeout").unwrap();
+    fs::write(&path, results.to_string()).unwrap();
+    assert!(is_replay_identical());
 }
 
 #[test]

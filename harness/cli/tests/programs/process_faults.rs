@@ -105,6 +105,7 @@ mod traced {
         let run = simulated("none", "clocks.py", &[]).schedule(&format!("{fault}\n{keys}"));
         let run = run.with(|options| {
             options.time_limit = Some(Duration::from_millis(7_500));
+            options.shutdown_timeout = Some(Duration::from_millis(200));
             options.recovery = Some(Duration::ZERO);
         });
         run.report();

@@ -317,6 +317,7 @@ fn explicit_spec(resolved: &Resolved, spec: &RunSpec) -> RunSpec {
         time_limit: Some(spec.time_limit()),
         rate: Some(spec.rate()),
         seed: Some(spec.seed()),
+        shutdown_timeout: spec.has_processes().then(|| spec.shutdown_timeout()),
         ..spec.reproducible()
     };
     explicit.set_latency(resolved.latency());

@@ -30,6 +30,7 @@ const FREE: &[Key] = &[
     Key::Model,
     Key::CheckerTimeout,
     Key::RunToEnd,
+    Key::ShutdownTimeout,
     Key::NoMessages,
     // Limits choose the kind of recovery. Another kind changes only some of the figures.
     Key::RecoveryFixed,
