@@ -4,7 +4,8 @@
 //! Many runtimes probe for such a call at startup and fall back on another one. A refusal is
 //! *unresolved* until the node shows that it has moved on, and only an unresolved refusal can
 //! explain why the node exits. Logging an error or running a helper program does not resolve a
-//! refusal, because a failing program does those things too.
+//! refusal, because a failing program does those things too. Once a process has moved on without a
+//! call, a later refusal of the same call explains no exit.
 
 use std::collections::BTreeSet;
 
@@ -28,6 +29,8 @@ pub(crate) struct RefusalLog {
     tolerated: u64,
     /// The last refusal of each process that has not moved on, oldest first.
     unresolved: Vec<Refusal>,
+    /// The calls without which each process has already moved on.
+    survived: BTreeSet<(Tid, &'static str)>,
     /// The incomplete line on stdout, while a refusal is unresolved.
     line: Vec<u8>,
 }
@@ -52,7 +55,15 @@ impl RefusalLog {
         Refusals {
             count: self.count,
             tolerated: self.tolerated,
-            unresolved: self.unresolved.last().map(|refusal| refusal.call),
+            unresolved: self
+                .unresolved
+                .iter()
+                .rfind(|refusal| {
+                    !self
+                        .survived
+                        .contains(&(refusal.process, refusal.call.name))
+                })
+                .map(|refusal| refusal.call),
             stuck: self
                 .unresolved
                 .iter()
@@ -139,6 +150,7 @@ impl RefusalLog {
         // Resolve the refusals of a process that has called `execve`, because they do not affect
         // its new program.
         self.resolve(|refusal| refusal.process == process);
+        self.survived.retain(|&(other, _)| other != process);
         for refusal in &mut self.unresolved {
             refusal.successors.insert(process);
         }
@@ -163,7 +175,12 @@ impl RefusalLog {
     }
 
     fn resolve(&mut self, is_resolved: impl Fn(&Refusal) -> bool) {
-        self.unresolved.retain(|refusal| !is_resolved(refusal));
+        for refusal in self
+            .unresolved
+            .extract_if(.., |refusal| is_resolved(refusal))
+        {
+            self.survived.insert((refusal.process, refusal.call.name));
+        }
         if self.unresolved.is_empty() {
             self.tolerated = self.count;
             self.line.clear();
@@ -253,6 +270,19 @@ mod tests {
         log.observe_stdout(b"\"body\": {\"type\": \"init_ok\"}}\n");
         assert_eq!(log.refusals().unresolved, None);
         assert_eq!(log.refusals().tolerated, 1);
+    }
+
+    #[test]
+    fn call_that_the_process_has_survived_explains_no_exit() {
+        let mut log = refused();
+        log.resolve_all();
+        log.record(NODE, 2, "io_setup", Errno::NOSYS);
+        assert_eq!(log.refusals().unresolved, None);
+
+        // Its next program may have no fallback.
+        log.observe_start(NODE);
+        log.record(NODE, 3, "io_setup", Errno::NOSYS);
+        assert_eq!(log.refusals().unresolved, Some(IO_SETUP));
     }
 
     #[test]
