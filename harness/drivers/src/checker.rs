@@ -301,6 +301,7 @@ impl<'a> Process<'a> {
             end,
             stdout: String::from_utf8_lossy(&self.stdout).into_owned(),
             stderr_tail: self.stderr.tail_excerpt(),
+            ends_in_trace: self.stderr.ends_in_trace(),
         })
     }
 }

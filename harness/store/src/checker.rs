@@ -17,6 +17,8 @@ pub struct CheckerOutput {
     pub stdout: String,
     /// The last few lines of its stderr, unescaped.
     pub stderr_tail: String,
+    /// `true` if its stderr ends in a stack trace.
+    pub ends_in_trace: bool,
 }
 
 /// The way in which a checker program ended.
@@ -47,6 +49,7 @@ impl CheckerOutput {
             end: CheckerEnd::NotRun(reason),
             stdout: String::new(),
             stderr_tail: String::new(),
+            ends_in_trace: false,
         }
     }
 }

@@ -5,6 +5,7 @@
 //! | result | validity | anomaly |
 //! |---|---|---|
 //! | exit 0 | valid | none |
+//! | another exit, with a stack trace at the end of stderr | unknown | `checker-failed` |
 //! | exit 1 with output | invalid | named by the first line |
 //! | exit 2 | unknown | named by the first line, or `checker-undecided` |
 //! | anything else | unknown | `checker-failed` |
@@ -38,6 +39,10 @@ pub(super) fn subject(output: &CheckerOutput) -> String {
 /// Returns the checker's verdict and its anomaly, or `None` if the checker accepted the run.
 pub(super) fn finding(output: &CheckerOutput, nodes: &[NodeId]) -> Option<(Validity, Anomaly)> {
     let finding = match output.end {
+        // An uncaught exception exits with a status that can also stand for a verdict.
+        CheckerEnd::Exited(exit) if exit != VALID && output.ends_in_trace => {
+            Finding::failed(format!("printed a stack trace, and {exit}"))
+        }
         CheckerEnd::Exited(exit) => {
             interpret_exit(exit, strip_colors(&output.stdout).trim(), nodes)?
         }

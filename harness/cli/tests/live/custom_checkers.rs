@@ -60,6 +60,16 @@ fn exit_status_decides_verdict() {
         ("exit 2", Unknown, Some("checker-undecided")),
         ("echo; exit 1", Unknown, Some("checker-failed")),
         ("echo lost; exit 3", Unknown, Some("checker-failed")),
+        (
+            "echo lost; echo 'error: 3 values' >&2; exit 1",
+            Invalid,
+            Some("lost"),
+        ),
+        (
+            "python3 -c 'print(1); {}[1]'",
+            Unknown,
+            Some("checker-failed"),
+        ),
         ("kill -9 $$", Unknown, Some("checker-failed")),
     ] {
         let report = checked_by(echo(), body).report();

@@ -126,6 +126,11 @@ impl StderrLog {
         excerpt(&self.tail_text())
     }
 
+    /// Returns `true` if this incarnation's stderr ends in a stack trace.
+    pub(crate) fn ends_in_trace(&self) -> bool {
+        crash::ends_in_trace(&self.tail_text())
+    }
+
     /// Returns the report of this incarnation's exit with `status`.
     pub(crate) fn exit_report(&self, now: Time, status: Exit) -> Box<ExitReport> {
         crash::report(status, &self.tail_text(), self.activity.last_line(now))

@@ -20,6 +20,7 @@ mod tests;
 use swelkie_engine::{Crash, Exit, ExitReport};
 
 use super::excerpt::excerpt;
+use super::regex;
 use super::traces::layout::is_frame;
 use super::traces::{self, Language};
 
@@ -58,6 +59,21 @@ fn has_panicked(status: Exit, stderr: &str) -> bool {
         // that joins the panicked thread, can choose its own exit status.
         _ => has_trace(&lines[start_of_last_words(&lines)..], Language::Rust),
     }
+}
+
+/// Returns `true` if `stderr` ends in a stack trace, apart from what runtimes print below one.
+pub(super) fn ends_in_trace(stderr: &str) -> bool {
+    let epilogue = regex!(r"^\s|^\}$|^Node\.js v|^exit status \d|^note: ");
+    let lines = nonblank_lines(stderr);
+    traces::parse(&lines).any(|trace| {
+        let mut rest = lines[trace.span.end..].iter();
+        match trace.language {
+            // The exception's message comes last, and can have any number of lines.
+            Some(Language::Python) => true,
+            Some(_) => rest.all(|line| epilogue.is_match(line)),
+            None => false,
+        }
+    })
 }
 
 fn nonblank_lines(text: &str) -> Vec<&str> {

@@ -225,3 +225,21 @@ fn only_a_panic_that_ends_the_process_counts() {
         assert_eq!(has_panicked(Exit::Code(code), stderr), expected, "{stderr}");
     }
 }
+
+#[test]
+fn only_a_trace_at_the_end_counts_as_the_end() {
+    for trace in [
+        "Error: no\n    at /a.js:2:62\n    at run (/a.js:3:1) {\n  code: 'ENOENT'\n}\n\nNode.js v26.0.0\n",
+        "Exception in thread \"main\" java.lang.Error: a\n\tat A.f(A.java:1)\n",
+    ] {
+        assert!(ends_in_trace(&format!("reading\n{trace}")), "{trace}");
+        assert!(
+            !ends_in_trace(&format!("{trace}skipped that line\n")),
+            "{trace}"
+        );
+    }
+    assert!(ends_in_trace(
+        "Traceback (most recent call last):\n  File \"a.py\", line 2, in f\nValueError: one\ntwo\n"
+    ));
+    assert!(!ends_in_trace("error: 3 values are missing\n"));
+}
