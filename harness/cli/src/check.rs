@@ -238,9 +238,7 @@ fn workload_for_model(name: &str) -> Option<&'static str> {
         "cas-register" | "knossos-cas-register" => Some("lin-kv"),
         // Jepsen's counter must not return a stale sum.
         "counter" | "jepsen-counter" => Some("g-counter --consistency-models linearizable"),
-        // Jepsen's `set` expects only final reads, and judges whichever of them ends last.
-        "set" | "jepsen-set" => Some("g-set --consistency-models linearizable"),
-        "set-full" | "jepsen-set-full" => Some("g-set"),
+        "set" | "set-full" | "jepsen-set" | "jepsen-set-full" => Some("g-set"),
         "jepsen-bank" => Some("bank"),
         _ => registry::checked_names().find(|&workload| workload == name),
     }

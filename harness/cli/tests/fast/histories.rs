@@ -170,19 +170,14 @@ fn name_of_a_model_points_to_its_workload() {
 #[test]
 fn hint_for_a_model_of_elle_cli_rejects_what_that_model_rejects() {
     let project = Project::new();
-    for (model, function, stale) in [
-        ("counter", "add", "0"),
-        ("set", "add", "[]"),
-        ("cas-register", "write", "nil"),
-    ] {
-        let fresh = if model == "set" { "[1]" } else { "1" };
+    for (model, function, stale) in [("counter", "add", "0"), ("cas-register", "write", "nil")] {
         // The stale read begins first, and ends last.
         let history = format!(
             "{{:process 0 :type :invoke :f :{function} :value 1}}
              {{:process 0 :type :ok :f :{function} :value 1}}
              {{:process 1 :type :invoke :f :read :value nil}}
              {{:process 2 :type :invoke :f :read :value nil}}
-             {{:process 2 :type :ok :f :read :value {fresh}}}
+             {{:process 2 :type :ok :f :read :value 1}}
              {{:process 1 :type :ok :f :read :value {stale}}}"
         );
         project.write("h.edn", &history);
@@ -192,6 +187,23 @@ fn hint_for_a_model_of_elle_cli_rejects_what_that_model_rejects() {
         let output = project.run(&format!("check h.edn {options}"));
         assert_eq!(output.status, 1, "{model}: {output}");
     }
+}
+
+#[test]
+fn hint_for_the_set_of_elle_cli_accepts_an_early_read_that_lags() {
+    let project = Project::new();
+    let history = "{:process 0 :type :invoke :f :add :value 1}
+                   {:process 0 :type :ok :f :add :value 1}
+                   {:process 1 :type :invoke :f :read :value nil}
+                   {:process 1 :type :ok :f :read :value []}
+                   {:process 1 :type :invoke :f :read :value nil}
+                   {:process 1 :type :ok :f :read :value [1]}";
+    project.write("h.edn", history);
+
+    let help = project.run("check h.edn --model set").stderr;
+    let options = help.split('`').nth(1).unwrap();
+    let output = project.run(&format!("check h.edn {options}"));
+    assert_eq!(output.status, 0, "{output}");
 }
 
 #[test]
