@@ -19,16 +19,22 @@ const INHERITED: [&str; 9] = [
     "LD_LIBRARY_PATH LD_PRELOAD NIX_LD NIX_LD_LIBRARY_PATH *SAN_OPTIONS LLVM_PROFILE_FILE",
     "PYTHONPATH PYTHONHOME PYTHONUSERBASE PYTHONNOUSERSITE PYTHONUNBUFFERED PYTHONHASHSEED \
      VIRTUAL_ENV CONDA_PREFIX UV_CACHE_DIR UV_PYTHON UV_PYTHON_INSTALL_DIR",
-    "CARGO_HOME CARGO_TARGET_DIR RUSTUP_HOME RUSTUP_TOOLCHAIN RUSTFLAGS RUST_BACKTRACE RUST_LOG \
+    "CARGO_HOME CARGO_TARGET_DIR RUSTUP_HOME RUSTUP_TOOLCHAIN RUST_BACKTRACE RUST_LOG \
      RUST_MIN_STACK",
-    "GOROOT GOPATH GOCACHE GOMODCACHE GOFLAGS GOTOOLCHAIN GOCOVERDIR GODEBUG GOGC GOMAXPROCS \
+    "GOROOT GOPATH GOCACHE GOMODCACHE GOTOOLCHAIN GOCOVERDIR GODEBUG GOGC GOMAXPROCS \
      GOMEMLIMIT GOTRACEBACK",
-    "JAVA_HOME CLASSPATH JAVA_OPTS JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS",
-    "NODE_PATH NODE_OPTIONS DENO_DIR BUN_INSTALL",
-    "GEM_HOME GEM_PATH RUBYLIB RUBYOPT BUNDLE_GEMFILE BUNDLE_PATH PERL5LIB ERL_LIBS ERL_FLAGS \
+    "JAVA_HOME CLASSPATH",
+    "NODE_PATH DENO_DIR BUN_INSTALL",
+    "GEM_HOME GEM_PATH RUBYLIB BUNDLE_GEMFILE BUNDLE_PATH PERL5LIB ERL_LIBS \
      MIX_HOME DOTNET_ROOT JULIA_DEPOT_PATH JULIA_PROJECT R_LIBS* LUA_PATH LUA_CPATH",
     "*ENV_ROOT *ENV_VERSION ASDF_DIR ASDF_DATA_DIR ASDF_*_VERSION MISE_DATA_DIR MISE_CONFIG_DIR \
      MISE_*_VERSION NVM_DIR SDKMAN_DIR VOLTA_HOME",
+];
+
+/// The further variables that are inherited. They often hold a secret, such as the password of a
+/// proxy, so runs store only their names.
+const PRIVATE: [&str; 1] = [
+    "JAVA_OPTS JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS NODE_OPTIONS ERL_FLAGS RUBYOPT GOFLAGS RUSTFLAGS",
 ];
 
 /// The variables that simulated programs inherit, such as `PATH` and `JAVA_HOME`.
@@ -52,13 +58,17 @@ impl Environment {
         let mut restored = BTreeMap::new();
         let mut replaced = Vec::new();
         for (name, value) in &recorded.variables {
-            // Skip the variables without a recorded value. The user named those in `--env`, so they
-            // take their values from this process.
-            let Some(value) = value.as_ref().filter(|_| is_inherited(name)) else {
+            if !is_inherited(name) {
+                continue;
+            }
+
+            // A variable without a recorded value takes its value from this process.
+            let current = self.0.get(name);
+            let Some(value) = value else {
+                restored.extend(current.map(|current| (name.clone(), current.clone())));
                 continue;
             };
 
-            let current = self.0.get(name);
             let is_usable = current.is_some_and(|current| current == value.as_str())
                 || missing_paths(value.as_ref()).all(|path| recorded.missing_paths.contains(&path));
             if is_usable {
@@ -75,11 +85,13 @@ impl Environment {
     /// named `passed`. Only [`HostInputs::variables`] and [`HostInputs::missing_paths`] are set.
     pub(crate) fn record(&self, passed: &BTreeSet<String>) -> HostInputs {
         let mut inputs = HostInputs::default();
-        for (name, value) in self.0.iter().filter(|(name, _)| !passed.contains(*name)) {
-            inputs
-                .variables
-                .insert(name.clone(), Some(value.to_string_lossy().into_owned()));
-            inputs.missing_paths.extend(missing_paths(value));
+        for (name, value) in &self.0 {
+            let mut recorded = None;
+            if !passed.contains(name) && !is_listed(name, &PRIVATE) {
+                recorded = Some(value.to_string_lossy().into_owned());
+                inputs.missing_paths.extend(missing_paths(value));
+            }
+            inputs.variables.insert(name.clone(), recorded);
         }
         inputs
             .variables
@@ -104,7 +116,7 @@ fn patterns(lists: &[&'static str]) -> impl Iterator<Item = &'static str> {
 }
 
 pub(crate) fn is_inherited(name: &str) -> bool {
-    is_listed(name, &INHERITED)
+    is_listed(name, &INHERITED) || is_listed(name, &PRIVATE)
 }
 
 /// Returns `true` if `name` matches a pattern in `lists`, which have the form of [`INHERITED`].
@@ -135,6 +147,29 @@ mod tests {
                 .map(|&(name, value)| (name.to_owned(), value.into()))
                 .collect(),
         )
+    }
+
+    #[test]
+    fn private_variable_is_recorded_by_name_and_restored_from_the_shell() {
+        let recorded = environment(&[("JAVA_OPTS", "/hunter2")]).record(&BTreeSet::new());
+        assert_eq!(recorded.variables["JAVA_OPTS"], None);
+        assert!(recorded.missing_paths.is_empty());
+
+        let shell = environment(&[("JAVA_OPTS", "-Xmx1g"), ("NODE_OPTIONS", "--inspect")]);
+        assert_eq!(
+            shell.restore(&recorded).0,
+            environment(&[("JAVA_OPTS", "-Xmx1g")])
+        );
+
+        // An earlier release has recorded the value.
+        let mut earlier = recorded;
+        earlier
+            .variables
+            .insert("JAVA_OPTS".into(), Some("-ea".into()));
+        assert_eq!(
+            shell.restore(&earlier).0,
+            environment(&[("JAVA_OPTS", "-ea")])
+        );
     }
 
     #[test]

@@ -286,13 +286,14 @@ fn variable_passed_by_name_reaches_the_node_but_not_the_store() {
     let printed = project.expect(1, &format!("{run} --env TOKEN -- need TOKEN"));
     assert!(printed.contains("--env TOKEN has no effect"), "{printed}");
 
-    // The second variable would otherwise be inherited, and so recorded.
+    // The second variable is inherited without a flag.
     let secrets = "export TOKEN=hunter2 JAVA_OPTS=hunter2";
+    project.expect(0, &format!("{secrets}; {run} --env TOKEN -- need TOKEN"));
     project.expect(
         0,
-        &format!("{secrets}; {run} --env TOKEN --env JAVA_OPTS -- need TOKEN"),
+        &format!("{secrets}; {run} --store java -- need JAVA_OPTS"),
     );
-    project.expect(1, "grep -r hunter2 store");
+    project.expect(1, "grep -r hunter2 store java");
 
     project.expect(0, &format!("{secrets}; swelkie replay"));
     let printed = project.expect(1, "TOKEN=other swelkie replay");

@@ -36,8 +36,8 @@ pub enum ChangedInput {
     },
     /// The inherited variable with this name has another value, or is set in only one run.
     Variable(String),
-    /// The variable with this name may have changed. `--env` passes it on to the nodes without
-    /// recording its value, so the values in the two runs cannot be compared.
+    /// The variable with this name may have changed. Its value may be a secret and is not recorded, so
+    /// the values in the two runs cannot be compared.
     UnrecordedVariable(String),
     /// The nodes saw different CPUs. `None` is the simulated one.
     Cpu {
@@ -78,7 +78,7 @@ impl fmt::Display for ChangedInput {
             Self::Variable(name) => write!(f, "the variable {name} has changed"),
             Self::UnrecordedVariable(name) => write!(
                 f,
-                "the variable {name} may have changed: --env passes it on without recording it"
+                "the variable {name} may have changed: its value is not recorded"
             ),
             Self::Cpu { stored, replayed } => write!(
                 f,
