@@ -196,3 +196,28 @@ fn edited_copy_of_an_input_is_kept_beside_the_restored_one() {
     assert_eq!(read("faults.toml"), schedule);
     assert_eq!(read("edited.toml"), "# my edit");
 }
+
+#[test]
+fn options_that_the_jvm_announces_are_not_stored() {
+    let project = Project::new();
+    let announce = r#"echo "Picked up JAVA_TOOL_OPTIONS: $JAVA_TOOL_OPTIONS" >&2"#;
+    project.write_script("node", &format!("{announce}; echo oops >&2; exit 1"));
+    let line = split_words("test -w echo --bin ./node --node-count 1");
+    let mut test = command(project.root(), &line);
+    let output = test
+        .env("JAVA_TOOL_OPTIONS", "-Da=hunter2\n-Db=hunter2")
+        .output()
+        .unwrap();
+
+    let log = project.read("store/latest/nodes/n0.stderr.log");
+    assert!(log.contains("Picked up JAVA_TOOL_OPTIONS\noops"), "{log}");
+    for stored in ["nodes/n0.stderr.log", "results.json", "events.jsonl"] {
+        assert!(
+            !project
+                .read(&format!("store/latest/{stored}"))
+                .contains("hunter2"),
+            "{stored}"
+        );
+    }
+    assert!(!text(&output.stdout).contains("hunter2"));
+}

@@ -11,6 +11,7 @@ mod logs;
 mod panics;
 mod races;
 mod resolve;
+mod secrets;
 pub(crate) mod stacks;
 mod stderr;
 mod traces;

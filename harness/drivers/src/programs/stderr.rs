@@ -15,6 +15,7 @@ use super::crash::{self, Activity};
 use super::excerpt::{excerpt, truncate_log, without_passing_assertions};
 use super::logs::{LogBatch, LogLines, Stream};
 use super::panics::PanicFinder;
+use super::secrets::redact;
 
 /// The minimum number of trailing bytes kept in memory.
 const TAIL_LEN: usize = 32 << 10;
@@ -66,6 +67,7 @@ impl StderrLog {
     /// Appends a chunk to the log. The file is reopened for each chunk, so that a large cluster
     /// does not need one more file descriptor per node.
     pub(crate) fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
+        let chunk = &*redact(chunk);
         self.panic.feed(chunk);
         self.tail.extend_from_slice(chunk);
         // Truncating after every chunk would cost more than reading the chunk.
@@ -96,7 +98,7 @@ impl StderrLog {
     /// Returns the lines that a chunk completes, whether or not the log file is full.
     pub(crate) fn lines(&mut self, now: Time, chunk: &[u8]) -> LogBatch {
         self.activity.record_log(now, chunk);
-        self.lines.feed(chunk)
+        self.lines.feed(&redact(chunk))
     }
 
     /// Records that the node has sent something. This suggests that it has carried on after the
