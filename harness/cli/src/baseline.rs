@@ -35,11 +35,13 @@ pub(crate) struct SaveFlag {
 }
 
 impl SaveFlag {
-    /// Checks the file. Call this before the work starts.
-    pub(crate) fn open(&self) -> Result<Option<OutputFile>> {
-        let path = self.save_baseline.as_deref();
-        path.map(|path| output::named("--save-baseline", path, OutputKind::Baseline))
-            .transpose()
+    /// Checks the file. Call this before the work starts. `store` is the results directory, if any.
+    pub(crate) fn open(&self, store: Option<&Path>) -> Result<Option<OutputFile>> {
+        let Some(path) = &self.save_baseline else {
+            return Ok(None);
+        };
+        let file = output::named("--save-baseline", path, OutputKind::Baseline)?;
+        Ok(Some(file.keeping_copies(store)))
     }
 }
 

@@ -76,7 +76,7 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
 
     Reporter::run(&output, "merge", |reporter| {
         let mut merged = shards::merge(paths, harness).map_err(usage_error)?;
-        let baseline_file = arguments.save.open()?;
+        let baseline_file = arguments.save.open(Some(store))?;
         let has_tests = matches!(
             &merged,
             Merged::Suite(merge) if !matches!(merge.results.kind, SuiteKind::Comparison(..))

@@ -82,7 +82,7 @@ impl Suite {
     }
 
     /// Returns the store of the first test whose runs are stored.
-    fn store(&self) -> Option<&Path> {
+    pub(crate) fn store(&self) -> Option<&Path> {
         let stored = self.tests.iter().find(|test| !test.spec.no_store())?;
         Some(stored.spec.store())
     }

@@ -51,7 +51,7 @@ pub(crate) fn run(
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     runner.fail_fast = arguments.test_count.is_some_and(|count| count > 1);
     runner.report_skipped = false;
-    runner.baseline_file = save.open()?;
+    runner.baseline_file = save.open(suite.store())?;
     runner.keep_reports = harness.maelstrom_files;
     let runs = runner.run(SuiteKind::Sweep, progress)?;
 

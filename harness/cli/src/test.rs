@@ -200,7 +200,7 @@ fn run_once(
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
-    let baseline_file = save.open()?;
+    let baseline_file = save.open((!test.spec.no_store()).then(|| test.spec.store()))?;
     let spec = &test.spec_with_seed(test.spec.seed().0);
     let name = name(spec);
     let mut report = match execute(spec, &test.harness, arguments.runner.quiet) {

@@ -232,7 +232,10 @@ fn run_and_report(
         return suite.dry_run();
     }
     let csv = match &arguments.csv {
-        Some(path) => Some(output::named("--csv", path, OutputKind::Comparison)?),
+        Some(path) => {
+            let file = output::named("--csv", path, OutputKind::Comparison)?;
+            Some(file.keeping_copies(suite.store()))
+        }
         None => None,
     };
 

@@ -14,8 +14,8 @@ use swelkie_lab::experiment::html;
 use swelkie_lab::runner::Control;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
 use swelkie_report::summary::safe;
-use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::paths::create_numbered_directory;
+use swelkie_store::regular_file;
 
 use super::program::{self, NodeProgram, WatchedProgram};
 use super::progress::ExperimentProgress;
@@ -145,9 +145,9 @@ fn measure(
 fn store(curves: &[Curve], directory: &Path) -> Result<()> {
     let mut csv = Vec::new();
     curve::write_csv(curves, &mut csv)?;
-    OutputFile::in_store(&directory.join("settings.csv"), OutputKind::Settings)
-        .and_then(|file| file.write(csv))
-        .map_err(usage_error)
+    let path = directory.join("settings.csv");
+    regular_file::replace(&path, csv)
+        .map_err(|error| usage_error(anyhow!("cannot write {}: {error}", path.display())))
 }
 
 /// Formats the measurements, and then the answers, which come last so that they stay on the screen.

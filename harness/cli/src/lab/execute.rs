@@ -91,7 +91,7 @@ fn result_files(experiment: &Experiment, flags: &RunFlags) -> Result<ResultFiles
     if let Some(shard) = flags.shard {
         directory.push(shard.directory());
     }
-    ResultFiles::new(&directory, "--out")
+    ResultFiles::new(&directory, &flags.common.out, "--out")
 }
 
 /// Returns the row of one experiment for [`format_summary`].

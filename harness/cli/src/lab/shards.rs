@@ -166,7 +166,7 @@ impl MergedExperiment {
         // lead out of the store.
         let directory_name = Path::new(&merge.name).file_name().unwrap_or_default();
         Ok(MergedExperiment {
-            files: ResultFiles::new(&store.join("lab").join(directory_name), "--store")?,
+            files: ResultFiles::new(&store.join("lab").join(directory_name), store, "--store")?,
             experiment: Experiment {
                 name: safe(&merge.name),
                 title: shard.title,

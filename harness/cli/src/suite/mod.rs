@@ -112,7 +112,7 @@ fn run_and_report(
     }
 
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
-    runner.baseline_file = arguments.baseline.save.open()?;
+    runner.baseline_file = arguments.baseline.save.open(suite.store())?;
     runner.fail_fast = arguments.fail_fast;
     let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.runner.quiet);
     let runs = runner.run(SuiteKind::Suite, progress)?;

@@ -221,3 +221,28 @@ fn options_that_the_jvm_announces_are_not_stored() {
     }
     assert!(!text(&output.stdout).contains("hunter2"));
 }
+
+#[test]
+fn replaced_table_and_baseline_are_kept_unless_nothing_is_stored() {
+    for command in [
+        format!("{COMPARE} --csv"),
+        format!("{TEST} --save-baseline"),
+    ] {
+        let project = Project::new();
+        let replace_edited = |flags: &str| {
+            project.run(&format!("{command} file {flags}"));
+            let edited = project.read("file") + "\n\n";
+            project.write("file", &edited);
+            assert_eq!(project.run(&format!("{command} file {flags}")).status, 0);
+            assert_ne!(project.read("file"), edited);
+            edited
+        };
+
+        replace_edited("--no-store");
+        assert!(!project.path("store").exists());
+
+        let edited = replace_edited("");
+        let mut copies = fs::read_dir(project.path("store/replaced")).unwrap();
+        assert!(copies.any(|copy| fs::read_to_string(copy.unwrap().path()).unwrap() == edited));
+    }
+}

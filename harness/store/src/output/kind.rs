@@ -5,8 +5,6 @@
 
 use std::fmt;
 
-use super::tables;
-
 /// The kind of an [`OutputFile`](super::OutputFile).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutputKind {
@@ -25,12 +23,7 @@ pub enum OutputKind {
     /// The lab's `metrics.csv`.
     Metrics,
     /// The lab's `thresholds.csv`.
-    Thresholds {
-        /// The names of the lab's conditions, any of which can have a column.
-        conditions: &'static [&'static str],
-    },
-    /// The lab's `settings.csv`.
-    Settings,
+    Thresholds,
     /// An empty file, whose name says something about its directory.
     Marker,
 }
@@ -58,10 +51,16 @@ impl OutputKind {
                 has_keys(["tests", "repetition", "validity"])
                     || has_keys(["headline", "exit_status", "validity"])
             }
-            OutputKind::Comparison => tables::is_comparison(start),
-            OutputKind::Metrics => tables::is_metrics(start),
-            OutputKind::Thresholds { conditions } => tables::is_thresholds(start, conditions),
-            OutputKind::Settings => tables::is_settings(start),
+            OutputKind::Comparison => {
+                has_columns(start, &["node", "mode", "validity", "runs", "warnings"])
+            }
+            OutputKind::Metrics => has_columns(
+                start,
+                &["strategy", "no-effect", "metric", "value", "cut-off"],
+            ),
+            OutputKind::Thresholds => {
+                has_columns(start, &["strategy", "parameter", "falling", "no-effect"])
+            }
             OutputKind::Marker => start.is_empty(),
         }
     }
@@ -78,11 +77,20 @@ impl fmt::Display for OutputKind {
             OutputKind::Baseline => "a baseline",
             OutputKind::Comparison => "a comparison",
             OutputKind::Metrics => "a table of metrics",
-            OutputKind::Thresholds { .. } => "a table of thresholds",
-            OutputKind::Settings => "a table of settings",
+            OutputKind::Thresholds => "a table of thresholds",
             OutputKind::Marker => "a marker",
         })
     }
+}
+
+/// Returns `true` if the first line of `csv` has all these `titles`, whatever separators and quotes a
+/// spreadsheet has put around them.
+fn has_columns(csv: &str, titles: &[&str]) -> bool {
+    let header = csv.lines().next().unwrap_or_default();
+    let columns = header.split([',', ';', '\t', '"', '\u{feff}']);
+    titles
+        .iter()
+        .all(|title| columns.clone().any(|column| column == *title))
 }
 
 /// Returns `true` if `xml` is a JUnit report that Swelkie wrote, or one without any tests.

@@ -3,6 +3,9 @@
 //! An [`OutputFile`] replaces only an empty file, or what Swelkie wrote earlier as the same
 //! [kind](OutputKind) of output. Create it before the work starts, so that a refusal wastes nothing.
 //!
+//! Nothing tells whether the user has edited a table or a baseline, so a copy of such a file is
+//! [kept](OutputFile::keeping_copies) before it is replaced.
+//!
 //! A file that the user has named is written in place, as other tools do it. A rename would fail for
 //! a file that is mounted by itself, and would change the file's owner and break its hard links. A
 //! file in a store is replaced atomically, because `swelkie serve` may be reading it.
@@ -11,7 +14,6 @@
 //! runs. Those files are written with [`regular_file`].
 
 mod kind;
-mod tables;
 #[cfg(test)]
 mod tests;
 
@@ -38,6 +40,8 @@ pub struct OutputFile {
     /// `true` if the user has named the path, which may then be a link or a stream.
     is_named: bool,
     kind: OutputKind,
+    /// The directory for a copy of the contents that are replaced, if one is kept.
+    copies: Option<PathBuf>,
 }
 
 impl OutputFile {
@@ -51,6 +55,7 @@ impl OutputFile {
             path: path.to_owned(),
             is_named: true,
             kind,
+            copies: None,
         };
 
         if let Some(target) = &output.target() {
@@ -73,7 +78,16 @@ impl OutputFile {
             path: path.to_owned(),
             is_named: false,
             kind,
+            copies: None,
         })
+    }
+
+    /// Keeps a copy of the contents that a write replaces, in `replaced/` in the results directory
+    /// `store`, if there is one.
+    #[must_use]
+    pub fn keeping_copies(mut self, store: Option<&Path>) -> OutputFile {
+        self.copies = store.map(|store| store.join("replaced"));
+        self
     }
 
     /// Returns the path as it was given.
@@ -98,22 +112,45 @@ impl OutputFile {
     /// Replaces the contents of the file, or appends to the stream.
     ///
     /// # Errors
-    /// Returns an error that names the path if the write fails, or if other contents have appeared
-    /// there in the meantime. Those contents then stay as they are.
+    /// Returns an error that names the path if the write fails. If other contents have appeared
+    /// there in the meantime, or if the copy fails, the file stays as it is.
     pub fn write(&self, contents: impl AsRef<[u8]>) -> io::Result<()> {
+        let contents = contents.as_ref();
         let written = match &self.target() {
-            Some(target) => ensure_replaceable(target, self.kind).and_then(|()| {
-                if self.is_named {
-                    fs::write(target, contents)
-                } else {
-                    regular_file::replace(target, contents)
-                }
-            }),
-            None => {
-                open_stream(&self.path).and_then(|mut stream| stream.write_all(contents.as_ref()))
-            }
+            Some(target) => self.replace(target, contents),
+            None => open_stream(&self.path).and_then(|mut stream| stream.write_all(contents)),
         };
         written.map_err(|error| cannot_write(&self.path, &error))
+    }
+
+    fn replace(&self, target: &Path, contents: &[u8]) -> io::Result<()> {
+        ensure_replaceable(target, self.kind)?;
+
+        let mut copy = None;
+        if let Some(directory) = &self.copies
+            && self.has_earlier_output()
+        {
+            let earlier = regular_file::read(target)?;
+            if earlier != contents {
+                copy = Some(save_copy(directory, &self.path, &earlier).map_err(|error| {
+                    let text = format!("cannot keep a copy in {}: {error}", directory.display());
+                    io::Error::new(error.kind(), text)
+                })?);
+            }
+        }
+
+        let written = if self.is_named {
+            fs::write(target, contents)
+        } else {
+            regular_file::replace(target, contents)
+        };
+        match (written, copy) {
+            (Err(error), Some(copy)) => {
+                let text = format!("{error}; its earlier contents are in {}", copy.display());
+                Err(io::Error::new(error.kind(), text))
+            }
+            (written, _) => written,
+        }
     }
 
     /// Returns the regular file to replace, or `None` for a stream. Looks at the path each time,
@@ -124,6 +161,20 @@ impl OutputFile {
         }
         (!is_stream(&self.path)).then(|| follow_links(&self.path))
     }
+}
+
+/// Saves the `contents` of the file at `path` in `directory`, and returns the path of the copy.
+///
+/// The name has a checksum, as in `table-3f2a09c1.csv`. The same contents are therefore kept only once,
+/// and no copy has a name such as `results.json`, by which other commands recognize a result.
+fn save_copy(directory: &Path, path: &Path, contents: &[u8]) -> io::Result<PathBuf> {
+    let mut name = path.file_stem().unwrap_or_default().to_owned();
+    name.push(format!("-{:08x}", crc32fast::hash(contents)));
+    let copy = directory.join(name);
+
+    fs::create_dir_all(directory)?;
+    let extension = path.extension().unwrap_or_default();
+    write_keeping_earlier(&copy.with_added_extension(extension), contents)
 }
 
 /// Saves `contents` without replacing anything, for a file that the user may have edited. Returns
@@ -173,8 +224,7 @@ fn ensure_replaceable(path: &Path, kind: OutputKind) -> io::Result<()> {
     let file = regular_file::open(path)?;
     file.take(EXAMINED_BYTES).read_to_end(&mut start)?;
     if !start.is_empty() && !kind.matches(&String::from_utf8_lossy(&start)) {
-        let reason =
-            format!("the file exists, and is not {kind} that Swelkie wrote, or has been edited");
+        let reason = format!("the file exists, and is not {kind} that Swelkie wrote");
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, reason));
     }
 

@@ -81,51 +81,54 @@ fn only_a_named_link_is_followed() {
 }
 
 #[test]
-fn table_with_a_column_of_the_user_is_not_recognized() {
-    let thresholds = OutputKind::Thresholds {
-        conditions: &["topology"],
-    };
-    for (kind, header, row) in [
-        (
-            KIND,
-            "node,wait,vary:mode,mode,validity,runs,max_low,warnings",
-            "\"wait=1,mode=2\"",
-        ),
-        (
-            thresholds,
-            "strategy,parameter,falling,no-effect,topology,rumor.loss",
-            "rumor:loss=1",
-        ),
-        (
-            OutputKind::Settings,
-            "nodes,setting,enough,still-spreading",
-            "5",
-        ),
-    ] {
-        assert!(kind.matches(&format!("{header}\n{row}\n")), "{header}");
-        let titles: Vec<&str> = header.split(',').collect();
-        for position in 0..=titles.len() {
-            let mut edited = titles.clone();
-            edited.insert(position, "notes");
-            assert!(
-                !kind.matches(&format!("{}\n{row}\n", edited.join(","))),
-                "{edited:?}"
-            );
-        }
-    }
-
-    let unnamed =
-        "node,k,mode,validity,runs,warnings\nhub,,sim,valid,1,\n./node 7,7,sim,valid,1,\n";
-    assert!(KIND.matches(unnamed));
-    assert!(!KIND.matches(&unnamed.replace(",7,", ",slow,")));
+fn table_is_recognized_by_its_required_columns() {
+    assert!(KIND.matches(&TABLE.replace("node,", "notes,node,")));
+    assert!(KIND.matches("\u{feff}node;\"mode\";validity;runs;warnings\r\n"));
+    assert!(!KIND.matches("node,runs\nmode,validity,warnings\n"));
 
     let metrics = include_str!("../../../cli/tests/releases/f6fda183/store/lab/cells/metrics.csv");
     assert!(OutputKind::Metrics.matches(metrics));
-    for title in ["strategy", "nodes", "cut-off"] {
-        let edited = metrics.replacen(title, &format!("{title},notes"), 1);
-        assert!(!OutputKind::Metrics.matches(&edited), "{title}");
+    assert!(!OutputKind::Thresholds.matches(metrics));
+    assert!(!KIND.matches(metrics));
+}
+
+#[test]
+fn each_replaced_content_is_kept_once() {
+    let store = tempfile::tempdir().unwrap();
+    let path = store.path().join("table.csv");
+    let output = OutputFile::named(&path, KIND).unwrap();
+    let output = output.keeping_copies(Some(store.path()));
+
+    output.write(TABLE).unwrap();
+    output.write(TABLE).unwrap();
+    assert!(!store.path().join("replaced").exists());
+
+    let edited = format!("{TABLE}my average\n");
+    for _ in 0..2 {
+        fs::write(&path, &edited).unwrap();
+        output.write(TABLE).unwrap();
     }
-    assert!(!KIND.matches("node,runs\nmode,validity,warnings\n"));
+    let copies = fs::read_dir(store.path().join("replaced")).unwrap();
+    let copies = copies.map(|entry| fs::read_to_string(entry.unwrap().path()).unwrap());
+    assert_eq!(Vec::from_iter(copies), [edited]);
+}
+
+#[test]
+fn file_is_left_alone_if_its_copy_fails() {
+    let store = tempfile::tempdir().unwrap();
+    let path = store.path().join("table.csv");
+    fs::write(&path, TABLE).unwrap();
+    fs::write(store.path().join("replaced"), "").unwrap();
+
+    let output = OutputFile::named(&path, KIND).unwrap();
+    let error = output.keeping_copies(Some(store.path())).write("new");
+    assert!(
+        error
+            .unwrap_err()
+            .to_string()
+            .contains("cannot keep a copy")
+    );
+    assert_eq!(fs::read_to_string(&path).unwrap(), TABLE);
 }
 
 #[test]

@@ -1,11 +1,9 @@
 //! The files in the directory of an experiment, and the rules for replacing them.
 
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
 use std::{fs, io};
 
 use anyhow::{Result, anyhow};
-use swelkie_lab::experiment::Block;
 use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_report::page::PageKind;
 use swelkie_report::summary::safe;
@@ -19,9 +17,6 @@ use crate::terminal;
 /// that did not finish.
 const UNFINISHED: &str = "unfinished";
 
-/// The names of the conditions, which `thresholds.csv` can have as columns.
-static CONDITIONS: LazyLock<Vec<&str>> = LazyLock::new(|| Block::keys().to_vec());
-
 /// The files that are derived from the results of an experiment.
 pub(crate) struct ResultFiles {
     pub directory: PathBuf,
@@ -31,24 +26,21 @@ pub(crate) struct ResultFiles {
 }
 
 impl ResultFiles {
-    /// Checks that the files would replace nothing of the user's in `directory`.
+    /// Checks that the files would replace nothing of the user's in `directory`, which is inside the
+    /// results directory `store`.
     ///
     /// # Errors
     /// Returns a usage error that names the file, and suggests choosing a directory with `option`.
-    pub(crate) fn new(directory: &Path, option: &str) -> Result<ResultFiles> {
+    pub(crate) fn new(directory: &Path, store: &Path, option: &str) -> Result<ResultFiles> {
         let check = || -> io::Result<ResultFiles> {
             let file = |name, kind| OutputFile::in_store(&directory.join(name), kind);
             let [page, _entry] = PageKind::Experiment.files(directory)?;
             file(UNFINISHED, OutputKind::Marker)?;
             Ok(ResultFiles {
                 directory: directory.to_owned(),
-                metrics: file("metrics.csv", OutputKind::Metrics)?,
-                thresholds: file(
-                    "thresholds.csv",
-                    OutputKind::Thresholds {
-                        conditions: &CONDITIONS,
-                    },
-                )?,
+                metrics: file("metrics.csv", OutputKind::Metrics)?.keeping_copies(Some(store)),
+                thresholds: file("thresholds.csv", OutputKind::Thresholds)?
+                    .keeping_copies(Some(store)),
                 page,
             })
         };
