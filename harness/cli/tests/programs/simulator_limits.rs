@@ -114,6 +114,8 @@ fn unmodeled_call_is_unknown() {
     );
     let cause = &report.anomalies[0].text;
     assert!(cause.contains("`openat`"), "{cause}");
+    // The blocked call does not use up the time to exit, which would take minutes of real time.
+    assert!(!report_json(&report).contains("raise --shutdown-timeout"));
 
     let live = report.run.live_command.as_ref().unwrap();
     assert!(swelkie_report::summary::summary(&report, false).contains(live));
