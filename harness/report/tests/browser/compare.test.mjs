@@ -70,7 +70,8 @@ test("chart of 30 contenders has a tooltip on every point, and no labels that ov
 
 test("page of a suite shows its whole table, in which a failed test stands out", async () => {
   const store = scratch();
-  const nodes = [...Array(19).fill("flood"), "broken-never-gossip"];
+  // Each test that passes has two rows. The table is longer than a small box, but fits on the screen.
+  const nodes = [...Array(10).fill("flood"), "broken-never-gossip"];
   const tests = nodes.map((node, index) => `[[test]]\nname = "test ${index}"\nbuiltin = "${node}"\n`);
   const file = join(store, "long.toml");
   writeFileSync(file, `[defaults]\nworkload = "broadcast"\nsim = true\ntime-limit = "2s"\n${tests.join("")}`);
@@ -82,7 +83,7 @@ test("page of a suite shows its whole table, in which a failed test stands out",
     assert.equal(hidden, 0);
 
     const color = (name) => page.locator("#tests td", { hasText: name }).evaluate((cell) => getComputedStyle(cell).color);
-    assert.equal(await color("test 18"), await color("test 0"));
-    assert.notEqual(await color("test 19"), await color("test 0"));
+    assert.equal(await color("test 9"), await color("test 0"));
+    assert.notEqual(await color("test 10"), await color("test 0"));
   });
 });

@@ -81,7 +81,7 @@ test("each missed limit has one sentence with one figure, and its own picture", 
     await settled(page);
     const [messages, latency] = await page.locator(".cause .sentence").allInnerTexts();
     assert.match(messages, /^net\S+ < 2 does not hold: measured [\d.]+ messages per operation\.$/);
-    assert.match(latency, /^broadcast\S+ < 50ms does not hold: measured [\d.]+ ms max stable latency\.$/);
+    assert.match(latency, /^broadcast\S+ < 50ms does not hold: measured [\d.]+ ms to [\d.]+ ms max stable latency\.$/);
     assert.match(await textOf(page, "#links .note"), /highest: \d+$/);
 
     await page.click(".cause >> nth=1");
