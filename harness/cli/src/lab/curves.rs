@@ -169,7 +169,7 @@ fn format_summary(curves: &[Curve], commands: &[String], directory: &Path) -> St
 
     results::write_page_path(&mut out, directory);
     if let ([_], [command]) = (curves, commands) {
-        out.line("To see your node beside its baseline under the same conditions, run:");
+        out.line("To see your node beside a built-in strategy under the same conditions, run:");
         out.line(&safe(command));
     }
 

@@ -140,7 +140,7 @@ impl NodeProgram {
 
     /// Returns the `compare` command that runs two contenders under the conditions of `cell`: the
     /// program with its parameter at `rematch.setting`, and the built-in strategy
-    /// `rematch.baseline`.
+    /// `rematch.strategy`.
     pub(super) fn compare_command(&self, rematch: &Rematch, cell: &Cell) -> String {
         let run = self.conditions(&rematch.setting, cell);
         let program = run.bin().iter().map(|bin| quote(bin.to_argument()));
@@ -166,7 +166,7 @@ impl NodeProgram {
             "{} compare --contender {} --builtin {} {} --stress-count {COMPARISON_RUNS}",
             self.harness.program_name(),
             quote(format!("mine={contender}")),
-            quote(&rematch.baseline),
+            quote(&rematch.strategy),
             options.to_arguments().iter().map(quote).join(" ")
         )
     }

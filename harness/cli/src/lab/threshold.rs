@@ -194,21 +194,15 @@ impl ThresholdArguments {
         let wait = spec.recovery().timeout;
         let program = NodeProgram::new(spec.clone(), vary, self.rate, harness)?;
 
-        let strategy = with_parameter(
-            SAMPLING_SPEC,
-            SAMPLING_PARAMETER,
-            &placeholder(SAMPLING_PARAMETER),
-        );
         let block = SearchBlock {
             parameter: SAMPLING_PARAMETER.to_owned(),
             resolution: None,
             candidates: None,
-            ..self.search_block(strategy)
+            ..self.search_block(SAMPLING_SPEC.to_owned())
         };
-        // The baseline is the built-in sampling strategy that the program is compared with.
-        let baseline = self.experiment(SAMPLING, block, &harness.registry)?;
+        let reference = self.experiment(SAMPLING, block, &harness.registry)?;
 
-        let questions = baseline.searches.into_iter().map(|sampling| Question {
+        let questions = reference.searches.into_iter().map(|sampling| Question {
             parameter: vary.clone(),
             candidates,
             rate: self.rate,
@@ -223,7 +217,7 @@ impl ThresholdArguments {
         let status = curves::run(
             questions.map(Curve::new).collect(),
             &program,
-            baseline.seed,
+            reference.seed,
             &format!("threshold-{stem}-{vary}"),
             flags,
         );

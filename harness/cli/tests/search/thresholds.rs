@@ -155,13 +155,11 @@ fn program_has_a_threshold() {
         assert_eq!(cells[1..3], ["100%", "2"], "{search}");
         assert!(cells[3].starts_with("2.") && cells[4] == "ms", "{search}");
     }
-    // Sampling is tuned to the 56% that the program achieves, and not to the target.
-    let reached: f64 = row(&search.stdout, "sample:")[1]
-        .trim_end_matches('%')
-        .parse()
-        .unwrap();
-    assert!((48.0..65.0).contains(&reached), "{search}");
-    assert!(search.stdout.contains("Neither your node nor"), "{search}");
+    // On a line, one neighbor is enough for the 2 of 3 values that start at an end.
+    let sampling = row(&search.stdout, "sample:");
+    assert!(sampling[0].contains("fanout=1"), "{search}");
+    let reached: f64 = sampling[1].trim_end_matches('%').parse().unwrap();
+    assert!((55.0..78.0).contains(&reached), "{search}");
 
     assert_eq!(row(&search.stdout, "p=0.00")[1], "0%", "{search}");
     let results = result_directories(project.root()).remove(0);
@@ -171,7 +169,7 @@ fn program_has_a_threshold() {
 
 #[test]
 #[ignore = "slow"]
-fn baseline_on_a_complete_graph_does_not_send_back() {
+fn sampling_on_a_complete_graph_does_not_send_back() {
     let project = Project::new();
     project.write("share.py", include_str!("../nodes/share.py"));
     // Sending back would cost more than one message.

@@ -8,17 +8,15 @@
 //! A *setting* is one value of the parameter. A *run* executes the program with one setting, and
 //! broadcasts many *values*. A *row* holds the measurements of one setting. Its *verdict* says
 //! whether the setting is *enough* to meet the target reliability, or falls *short*. The
-//! *baselines* are the built-in strategies that the program is compared with: flooding and
-//! sampling.
+//! *references* are two built-in strategies that the table also shows: flooding and sampling.
 //!
 //! ```text
 //!   runs ─► rows, each with a verdict ─┬─► steps ─► more runs
-//!                                      └─► summary, and comparison with the baselines
+//!                                      └─► summary
 //! ```
 
-mod baselines;
-mod comparison;
 mod program;
+mod references;
 mod rows;
 mod steps;
 mod summary;
@@ -34,12 +32,11 @@ use swelkie_protocol::Seed;
 use crate::cell::{Cell, CellError};
 use crate::runner::Control;
 use crate::threshold::{Candidates, Search};
-use baselines::Baselines;
+use references::References;
 use steps::Step;
 
-pub use baselines::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
-pub(crate) use comparison::{CostCurves, Performance};
 pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+pub use references::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 pub use summary::{Rematch, write_csv};
 
 /// The question that a curve answers: which settings of a parameter are enough?
@@ -55,7 +52,7 @@ pub struct Question {
     pub recovery: Duration,
     /// The maximum number of values per setting, which replaces the default limits on work.
     pub trials: Option<u64>,
-    /// A threshold search over the probability of [`SAMPLING`]. The program is measured under the
+    /// A threshold search over the fanout of [`SAMPLING`]. The program is measured under the
     /// conditions of this search, and against its target.
     pub sampling: Search,
 }
@@ -66,14 +63,14 @@ pub struct Curve {
     pub(crate) question: Question,
     /// The runs of each setting that has any, by the index of its candidate.
     runs: BTreeMap<usize, Vec<ProgramRun>>,
-    baselines: Option<Baselines>,
+    references: Option<References>,
     is_finished: bool,
 }
 
 /// An error that ends the measurement of a curve.
 #[derive(Debug, thiserror::Error)]
 pub enum CurveError {
-    /// A trial of a baseline could not be run.
+    /// A trial of a reference could not be run.
     #[error(transparent)]
     Cell(#[from] CellError),
     /// A run of the program measured nothing.
@@ -88,7 +85,7 @@ impl Curve {
         Curve {
             question,
             runs: BTreeMap::new(),
-            baselines: None,
+            references: None,
             is_finished: false,
         }
     }
@@ -128,17 +125,14 @@ impl Curve {
         seed: Seed,
         control: Control,
     ) -> Result<Option<String>, CurveError> {
-        // Measure the baselines right after the first sweep over the range. Measuring them earlier
+        // Measure the references right after the first sweep over the range. Measuring them earlier
         // would delay the first rows, and measuring them last would leave an interrupted search
         // without them.
-        if self.baselines.is_none() && self.runs.len() >= steps::sweep(self).len() {
-            self.baselines = Baselines::new(self.cell(), seed, control)?;
-            self.outline_sampling(control)?;
+        if self.references.is_none() && self.runs.len() >= steps::sweep(self).len() {
+            self.references = References::measure(&self.question.sampling, seed, control)?;
             return Ok(None);
         }
         let Some(step) = steps::next(self) else {
-            self.outline_sampling(control)?;
-            self.tune_sampling(control)?;
             self.is_finished = !control.stop.load(Ordering::Relaxed);
             return Ok(None);
         };
@@ -171,31 +165,5 @@ impl Curve {
             .iter()
             .find(|row| row.candidate == step.candidate && (first == 0 || row.is_confirmed));
         Ok(news.map(|row| self.progress_line(row)))
-    }
-
-    /// Measures the part of the sampling curve that the chart shows, as far as it is still missing.
-    fn outline_sampling(&mut self, control: Control) -> Result<(), CellError> {
-        let lowest = self
-            .baselines
-            .as_ref()
-            .map(|all| self.lowest_of_interest(all));
-        match (&mut self.baselines, lowest) {
-            (Some(baselines), Some(lowest)) => baselines.outline(lowest, control),
-            _ => Ok(()),
-        }
-    }
-
-    /// Tunes sampling to be as reliable as the program. Does nothing if none of the program's
-    /// values reached all nodes.
-    fn tune_sampling(&mut self, control: Control) -> Result<(), CellError> {
-        let rows = self.rows();
-        let Some(row) = comparison::compared(&rows).filter(|row| row.share() > 0.0) else {
-            return Ok(());
-        };
-        let program = self.performance(row);
-        if let Some(baselines) = &mut self.baselines {
-            baselines.tune(&program, control)?;
-        }
-        Ok(())
     }
 }

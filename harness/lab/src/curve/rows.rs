@@ -39,7 +39,7 @@ pub(super) enum Side {
     Short,
 }
 
-/// The measurements of a setting or a baseline.
+/// The measurements of a setting or a reference.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Figures {
     /// The values that reached all nodes, out of those that were broadcast. The total is at least 1.
@@ -116,8 +116,6 @@ pub(super) struct Row {
     pub verdict: Option<Side>,
     /// The number of values that carry as much information as one independent trial.
     pub design_effect: f64,
-    /// The measured share, with the number of values divided by the design effect.
-    pub independent: Proportion,
 }
 
 impl Row {
@@ -206,7 +204,6 @@ impl Curve {
             is_confirmed: side == Some(ordering) && figures.runs >= self.min_runs(leaning),
             verdict: None,
             design_effect,
-            independent,
         }
     }
 

@@ -1,19 +1,17 @@
 //! Presents the measured reliability of a program at each setting of its parameter: as a table, as
 //! summary sentences and as CSV. A setting is *enough* if it meets the target reliability, and
 //! *flawless* if no broadcast value was lost with it. A *row* holds the measurements of one
-//! setting. The *baselines* are the built-in strategies that the program is compared with: flooding
-//! and sampling.
+//! setting. The *references* are two built-in strategies: flooding and sampling.
 
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use swelkie_protocol::text::{counted, grouped, list, three_digits};
+use swelkie_protocol::text::{counted, grouped, list, quantity, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
-use super::comparison::{compared, format_messages};
-use super::rows::{Figures, Row, Side, borders, cheapest, tail};
+use super::rows::{Figures, Row, Side, best, borders, cheapest, tail};
 use super::steps::Step;
 use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::experiment::conclusion::{describe_conditions, irrelevance, poor_saving};
@@ -27,25 +25,17 @@ pub struct Rematch {
     /// The best setting of the parameter, formatted as it is passed to the program.
     pub setting: String,
     /// The built-in strategy to compare that setting with, with its parameters.
-    pub baseline: String,
+    pub strategy: String,
 }
 
 impl Curve {
-    /// Returns the comparison with sampling, and the paragraphs that say what limits the answer.
+    /// Returns the paragraphs that go with the table, such as a warning about different rules.
     #[must_use]
     pub fn remarks(&self) -> Vec<String> {
-        self.comparison()
-            .into_iter()
-            .chain(self.caveats())
-            .collect()
-    }
-
-    /// Returns the paragraphs that say what limits the answer, such as the undecided settings.
-    pub(crate) fn caveats(&self) -> Vec<String> {
         let rows = self.rows();
         let mut paragraphs = Vec::new();
 
-        if self.baselines.is_some() && self.all_runs().any(|run| run.left_topology) {
+        if self.references.is_some() && self.all_runs().any(|run| run.left_topology) {
             paragraphs.push(format!(
                 "Your node played by different rules: it sent messages to nodes that are not its \
                  neighbors, while `{SAMPLING}` and `{FLOODING}` kept to the topology. To put them on \
@@ -57,18 +47,10 @@ impl Curve {
             paragraphs.extend(self.describe_undecided(&rows));
             return paragraphs;
         }
-        // Warn if a row at the edge of a range of sufficient settings has a verdict that is only
-        // implied by a neighbor. Such a row may have as few as two runs.
-        for row in borders(&rows, Side::Enough) {
-            if !row.is_confirmed {
-                paragraphs.push(format!("{} had too few runs to be sure.", self.label(row)));
-            }
-        }
         if rows.len() > 1 && rows.iter().all(|row| row.verdict == Some(Side::Enough)) {
             let is_flawless = rows.iter().all(Row::is_flawless);
             paragraphs.push(irrelevance(&self.question.parameter, is_flawless));
         }
-        paragraphs.extend(self.describe_undecided(&rows));
         if let Some(row) = cheapest(&rows) {
             paragraphs.extend(self.compare_with_flooding(row));
         }
@@ -102,7 +84,7 @@ impl Curve {
                 format_share(row.share())
             ));
         }
-        if let Some(row) = compared(&rows)
+        if let Some(row) = cheapest(&rows).or(best(&rows))
             && row.is_flawless()
         {
             paragraphs.push(format!(
@@ -141,15 +123,16 @@ impl Curve {
         Some(text)
     }
 
-    /// Returns the program's best setting and its baseline. Returns `None` if there are no runs.
+    /// Returns the program's best setting and a strategy to compare it with. Returns `None` if there
+    /// are no runs.
     #[must_use]
     pub fn rematch(&self) -> Option<Rematch> {
         let rows = self.rows();
-        let row = compared(&rows)?;
-        let sampling = self.baselines.as_ref().and_then(|all| all.tuned.as_ref());
+        let row = cheapest(&rows).or(best(&rows))?;
+        let (strategy, _) = self.reference_rows().into_iter().next()?;
         Some(Rematch {
             setting: self.question.candidates.format(row.candidate),
-            baseline: sampling.map_or(FLOODING.to_owned(), |found| found.strategy.clone()),
+            strategy,
         })
     }
 
@@ -168,7 +151,7 @@ impl Curve {
             .next_multiple_of(100)
     }
 
-    /// Returns the sentence that says which settings are enough, or that the search did not finish.
+    /// Says which settings are enough and which are undecided, or that the search did not finish.
     #[must_use]
     pub fn answer(&self) -> String {
         if !self.is_finished {
@@ -215,11 +198,42 @@ impl Curve {
                 self.wait().as_secs_f64()
             )
         };
-        format!(
-            "{}, {subject} enough for {} of the values to reach all nodes{deadline}.",
-            self.setting(),
-            exact_fraction(self.target())
-        )
+        let target = exact_fraction(self.target());
+        let goal = format!("enough for {target} of the values to reach all nodes{deadline}");
+
+        let setting = self.setting();
+        let mut sentences = vec![match self.threshold_range(&named) {
+            Some((end, range)) => format!(
+                "{setting}, the {end} {parameter} that is {goal} is {range}. {subject} known to be \
+                 enough."
+            ),
+            None => format!("{setting}, {subject} {goal}."),
+        }];
+        // The verdict of a row may only be implied by a neighbor, and rest on as few as two runs.
+        for row in borders(&rows, Side::Enough) {
+            if !row.is_confirmed {
+                sentences.push(format!("{} had too few runs to be sure.", self.label(row)));
+            }
+        }
+        sentences.extend(self.describe_undecided(&rows));
+        sentences.join(" ")
+    }
+
+    /// Returns `smallest` or `largest`, and the range in which that sufficient setting lies, such as
+    /// `9–13`. Returns `None` unless all undecided settings are next to the only one of `borders`.
+    fn threshold_range(&self, borders: &[&Row]) -> Option<(&'static str, String)> {
+        let ([border], [open]) = (borders, &self.undecided()[..]) else {
+            return None;
+        };
+        let (end, bounds) = if open.end() + 1 == border.candidate {
+            ("smallest", [*open.start(), border.candidate])
+        } else if *open.start() == border.candidate + 1 {
+            ("largest", [border.candidate, *open.end()])
+        } else {
+            return None;
+        };
+        let bounds = bounds.map(|index| self.question.candidates.format(index));
+        Some((end, bounds.join("–")))
     }
 
     /// Returns the heading that distinguishes this search from other searches.
@@ -288,7 +302,7 @@ impl Curve {
 
     /// Returns a remark if the `recommended` row costs about as much as flooding, or more.
     fn compare_with_flooding(&self, recommended: &Row) -> Option<String> {
-        let flooding = self.baselines.as_ref()?.flooding.cost?;
+        let flooding = self.references.as_ref()?.flooding.cost?;
         let saving = poor_saving(recommended.figures.cost?, flooding)?;
         Some(format!(
             "Flooding costs {} messages per value, so {} {saving}.",
@@ -324,23 +338,21 @@ impl Curve {
             line += &format!(", median {}", short_duration(time));
         }
         if let Some(cost) = row.figures.cost {
-            line += &format!(", {} each", format_messages(cost));
+            line += &format!(", {} each", quantity(cost, "message", "messages"));
         }
         line
     }
 
-    fn baseline_rows(&self) -> Vec<(String, Figures)> {
+    fn reference_rows(&self) -> Vec<(String, Figures)> {
         let mut rows = Vec::new();
-        if let Some(baselines) = &self.baselines {
-            if let Some(sampling) = &baselines.tuned {
-                rows.push((sampling.strategy.clone(), sampling.figures));
-            }
-            rows.push((FLOODING.to_owned(), baselines.flooding));
+        if let Some(references) = &self.references {
+            rows.extend(references.sampling.clone());
+            rows.push((FLOODING.to_owned(), references.flooding));
         }
         rows
     }
 
-    /// Returns a table of all settings that were tried, followed by the baselines.
+    /// Returns a table of all settings that were tried, followed by the references.
     #[must_use]
     pub fn table(&self) -> Table {
         let settings = self
@@ -348,7 +360,7 @@ impl Curve {
             .into_iter()
             .map(|row| (self.label(&row), row.figures));
         let mut rows = Vec::new();
-        for (name, figures) in settings.chain(self.baseline_rows()) {
+        for (name, figures) in settings.chain(self.reference_rows()) {
             let mark = if figures.is_spreading { " *" } else { "" };
             rows.push(vec![
                 name + mark,
@@ -395,13 +407,17 @@ impl Curve {
             self.question.rate,
             self.wait().as_secs_f64()
         ));
-        let baselines = self.baselines.as_ref();
-        if baselines.is_some_and(|all| all.tuned.is_some()) {
-            notes.push(format!(
-                "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to random \
-                 neighbors. Its row has the cheapest probability or fanout that comes close to your \
-                 node's reliability."
-            ));
+        if let Some(references) = &self.references {
+            notes.push(match references.sampling {
+                Some(_) => format!(
+                    "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to \
+                     random neighbors. Its row has the smallest fanout that is known to be enough."
+                ),
+                None => format!(
+                    "The last row is a built-in strategy. No fanout of `{SAMPLING}`, which forwards \
+                     a value to random neighbors, was found to be enough."
+                ),
+            });
         }
         notes
     }
@@ -436,7 +452,7 @@ impl Curve {
 }
 
 /// Formats a share as a percentage with enough decimals to distinguish the settings near a target.
-pub(super) fn format_share(share: f64) -> String {
+fn format_share(share: f64) -> String {
     if (0.1..=0.9).contains(&share) {
         format!("{:.1}%", share * 100.0)
     } else {
@@ -444,7 +460,7 @@ pub(super) fn format_share(share: f64) -> String {
     }
 }
 
-/// Writes every setting and baseline of `curves` as CSV. What is unknown is an empty field.
+/// Writes every setting and reference of `curves` as CSV. What is unknown is an empty field.
 ///
 /// # Errors
 /// Returns an error if writing to `out` fails.
@@ -471,11 +487,11 @@ pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
             .rows()
             .into_iter()
             .map(|row| (curve.label(&row), row.figures, row.verdict));
-        let baselines = curve
-            .baseline_rows()
+        let references = curve
+            .reference_rows()
             .into_iter()
             .map(|(name, figures)| (name, figures, None));
-        for (name, figures, verdict) in settings.chain(baselines) {
+        for (name, figures, verdict) in settings.chain(references) {
             write_row(
                 &mut csv,
                 [

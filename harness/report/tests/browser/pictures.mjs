@@ -95,16 +95,6 @@ async function drawSparse() {
   await savePicture("sparse.png", join(out, "sparse/report.html"), { width: 700, height: 900 }, (page) => around(page.locator(".figures figure").first()));
 }
 
-async function drawSampling() {
-  // This is the search for `./ring` in lab.md.
-  const out = scratch();
-  const node = fileURLToPath(new URL("../../../cli/tests/nodes/ring.py", import.meta.url));
-  const options = words("--vary k=0..5 --node-count 10 --loss 20% --target 95%");
-  console.log(runSwelkie(["lab", "threshold", "--bin", node, ...options, "--out", out, "--", "{k}"], 0));
-  const report = join(out, readdirSync(out)[0], "report.html");
-  await savePicture("sampling.png", report, { width: 760, height: 900 }, (page) => around(page.locator(".figures figure").first()));
-}
-
 async function drawComparison() {
   const store = scratch();
   runSwelkie([...words("compare --builtin hub --builtin flood --builtin scuttlebutt --seed 1"), "--store", store], 0);
@@ -117,7 +107,6 @@ try {
   await drawCounterexample();
   await drawThreshold();
   await drawSparse();
-  await drawSampling();
   await drawComparison();
 } finally {
   await (await launch()).close();

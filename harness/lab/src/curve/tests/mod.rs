@@ -14,7 +14,7 @@ use crate::cell::Cell;
 use crate::experiment::Experiment;
 
 mod benchmark;
-mod comparison;
+mod references;
 
 const TARGET: f64 = 0.9;
 
@@ -95,7 +95,7 @@ fn curve(bounds: &str) -> Curve {
     })
 }
 
-/// Runs a search without baselines, which would take most of the time.
+/// Runs a search without references, which would take most of the time.
 fn search(mut curve: Curve, model: &Model, seed: u64) -> Curve {
     while model.runs_left.load(Ordering::Relaxed) > 0 {
         let Some(step) = steps::next(&curve) else {
@@ -107,7 +107,7 @@ fn search(mut curve: Curve, model: &Model, seed: u64) -> Curve {
     curve
 }
 
-fn search_with_baselines(mut curve: Curve, model: &Model, seed: u64) -> Curve {
+fn search_with_references(mut curve: Curve, model: &Model, seed: u64) -> Curve {
     while !curve.is_finished && model.runs_left.load(Ordering::Relaxed) > 0 {
         curve.advance(model, Seed(seed), CONTROL).unwrap();
     }
@@ -335,6 +335,22 @@ fn answer_names_every_sufficient_setting_if_the_results_change_twice() {
 }
 
 #[test]
+fn answer_is_a_range_if_the_settings_before_the_sufficient_one_are_undecided() {
+    // The settings from 9 to 12 are exactly on the target.
+    let rising: Shape = |x| [0.5, TARGET, 1.0][usize::from(x > 8.0) + usize::from(x > 12.0)];
+    let falling: Shape = |x| [1.0, TARGET, 0.5][usize::from(x > 8.0) + usize::from(x > 12.0)];
+    for (shape, expected) in [
+        (rising, ["the smallest x that", "is 9–13. x=13 is known"]),
+        (falling, ["the largest x that", "is 8–12. x=8 is known"]),
+    ] {
+        let answer = search(curve("1..24"), &model(shape), 0).answer();
+        for part in expected.into_iter().chain(["x=9 to 12 are undecided"]) {
+            assert!(answer.contains(part), "{answer}");
+        }
+    }
+}
+
+#[test]
 fn page_shows_code_without_backticks() {
     let found = search(curve("1..2"), &model(|_| 1.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();
@@ -359,7 +375,7 @@ fn page_shades_the_undecided_settings_and_leaves_the_answer_to_its_headline() {
 #[test]
 fn program_that_leaves_the_topology_is_not_compared_silently() {
     let mut found = search(curve("1..2"), &model(|_| 1.0), 0);
-    found.baselines = Baselines::new(found.cell(), Seed(0), CONTROL).unwrap();
+    found.references = References::measure(&found.question.sampling, Seed(0), CONTROL).unwrap();
     let warns = |curve: &Curve| curve.sentences().join(" ").contains("--topology total");
     assert!(!warns(&found));
 

@@ -12,9 +12,6 @@ const PLOTTABLE: Range<f64> = 1e-100..1e100;
 /// An axis is logarithmic if its largest value is at least this many times its smallest.
 const LOGARITHMIC_RATIO: f64 = 50.0;
 
-/// Replaces `LOGARITHMIC_RATIO` for a [compact](Axis::compact) axis.
-const COMPACT_RATIO: f64 = 6.0;
-
 /// A linear axis starts at zero if the smallest value is below this fraction of the largest.
 const NEAR_ZERO: f64 = 0.6;
 
@@ -100,16 +97,6 @@ impl Axis {
             linear_margin(min, max)
         };
         Axis::linear(padded(min, max, margin))
-    }
-
-    /// Creates a [tight](Axis::tight) axis, which is logarithmic if one large value would otherwise
-    /// crowd the small ones into a corner.
-    pub(super) fn compact(values: impl Iterator<Item = f64> + Clone) -> Axis {
-        let (min, max) = extremes(values.clone());
-        if min <= 0.0 || max / min < COMPACT_RATIO {
-            return Axis::tight(values);
-        }
-        Axis::logarithmic(values)
     }
 
     /// Moves a value outside the range, such as an infinite one, to the nearest end of the axis.

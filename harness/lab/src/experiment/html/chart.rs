@@ -147,8 +147,6 @@ pub(super) enum Kind {
     Measured,
     /// A colored line with error bars, and with one of the [`MARKERS`].
     Sweep,
-    /// A colored line without dots.
-    Line,
     /// Colored dots and error bars without a line.
     Scattered,
     /// A colored, dashed line across the chart, at the height of the only point.
@@ -303,8 +301,7 @@ impl Chart {
                         @if matches!(series.kind, Kind::Reference | Kind::Rings) {
                             li.reference { (series.name) }
                         } @else {
-                            li.baseline[series.kind == Kind::Baseline]
-                                .line[series.kind == Kind::Line] data-marker=[marker]
+                            li.baseline[series.kind == Kind::Baseline] data-marker=[marker]
                                 style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         }
                     }
@@ -431,7 +428,7 @@ impl Chart {
         let positions = points.iter().map(|point| (point.x, point.y));
 
         match series.kind {
-            Kind::Measured | Kind::Sweep | Kind::Line => {
+            Kind::Measured | Kind::Sweep => {
                 chart.draw_series(LineSeries::new(positions.clone(), stroke))?;
             }
             Kind::Baseline => {
@@ -475,7 +472,7 @@ impl Chart {
                         .collect();
                     area.draw(&(EmptyElement::at((x, y)) + PathElement::new(outline, stroke)))?;
                 }
-                Kind::Line | Kind::Baseline => {}
+                Kind::Baseline => {}
             }
 
             let arrows = [ARROW, ARROW.map(|(x, y)| (y, -x))];

@@ -12,7 +12,6 @@ mod labels;
 mod metrics;
 pub mod panels;
 mod rows;
-mod sampling;
 #[cfg(test)]
 mod tests;
 mod threshold;
@@ -90,13 +89,11 @@ pub fn render_curves(curves: &[Curve]) -> Html {
         @for curve in curves {
             section {
                 @if curves.len() > 1 { h2 { (curve.heading()) } }
-                @if let Some(comparison) = curve.comparison() { p.prose { (with_code(&comparison)) } }
-                @if let Some(chart) = sampling::chart(curve) { div.figures.large { (chart.render()) } }
-                @for paragraph in curve.caveats() { p.prose { (with_code(&paragraph)) } }
+                div.figures { @for chart in threshold::program_charts(curve) { (chart.render()) } }
+                @for paragraph in curve.remarks() { p.prose { (with_code(&paragraph)) } }
                 @for paragraph in curve.details() { p.prose { (with_code(&paragraph)) } }
                 (render_table(&curve.table()))
                 @for note in curve.notes() { p.description { (with_code(&note)) } }
-                div.figures { @for chart in threshold::program_charts(curve) { (chart.render()) } }
             }
         }
     })
