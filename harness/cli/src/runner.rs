@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
-    self, Baseline, Confirmation, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind,
-    SuiteLimits, SuiteState, TestCase, TestResults, Watcher,
+    self, Baseline, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits,
+    SuiteState, TestCase, TestResults, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_checkers::Validity;
@@ -416,13 +416,7 @@ impl<'a> Runner<'a> {
         ranking: &Ranking,
         page_store: Option<&Path>,
     ) -> Result<()> {
-        let mut cases = self.cases(&ranking.results);
-        for Confirmation { tests, runs, .. } in ranking.confirmations() {
-            // A confirmation skips its remaining runs after a failure, which is no news.
-            let completed = runs.iter().filter(|run| run.passed() || run.failed());
-            cases.extend(completed.filter_map(|run| suite::ci_case(&tests[run.test], run)));
-        }
-        self.reporter.replace(cases);
+        self.reporter.replace(ranking.ci_cases());
         self.reporter.overview = ranking.overview();
         let slot = page_store.and_then(|store| PageSlot::create(&ranking.results, store));
         let page = slot.as_ref().map(PageSlot::path);

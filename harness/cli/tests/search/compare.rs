@@ -830,9 +830,11 @@ fn refused_value_is_lost_unless_the_network_excuses_it() {
     let line = "compare --sim --bin ./picky --node-count 2 --rate 40 --time-limit 2 --seed 1 \
                 --test-count 1 --no-store";
 
-    let run = project.run(line);
+    let run = project.run(&format!("{line} --junit junit.xml"));
     assert_eq!(run.status, 1, "{run}");
     assert!(!run.stdout.contains("100%"), "{run}");
+    assert!(run.fact("first loss").contains(": refused "), "{run}");
+    assert!(project.read("junit.xml").contains(r#"failures="1""#));
 
     project.write(
         "slow.toml",

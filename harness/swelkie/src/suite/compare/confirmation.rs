@@ -9,7 +9,6 @@ use swelkie_store::ExitStatus;
 
 use super::Ranking;
 use super::contender::{Contender, ContenderOutcome};
-use crate::suite::figures::refused_values;
 use crate::suite::table::short_name;
 use crate::suite::{Counts, RunResult, TestCase, exit_status};
 
@@ -30,15 +29,12 @@ impl Confirmation {
     /// Returns the run that has failed, if any.
     pub(super) fn failure(&self) -> Option<&RunResult> {
         let mut runs = self.runs.iter();
-        runs.find(|run| run.failed() || self.refused_values(run) > 0)
+        runs.find(|run| run.failed() || self.describe_refusals(run).is_some())
     }
 
-    /// Returns the number of values that count as lost, as they do in the comparison itself.
-    fn refused_values(&self, run: &RunResult) -> u64 {
-        let report = run
-            .report()
-            .filter(|_| self.has_fresh_seed(run) && run.passed());
-        report.map_or(0, refused_values)
+    /// Describes the refused values that count as lost, as they do in the comparison itself.
+    pub(super) fn describe_refusals(&self, run: &RunResult) -> Option<String> {
+        run.describe_refusals().filter(|_| self.has_fresh_seed(run))
     }
 
     pub(super) fn has_passed(&self) -> bool {
@@ -58,12 +54,8 @@ impl Confirmation {
             let test = short_name(&self.tests[run.test]);
             format!("the test `{test}` with seed {}", run.seed)
         };
-        let refused = self.refused_values(run);
-        if refused > 0 {
-            return Some(format!(
-                "refused {} {place}",
-                counted(refused, "value", "values")
-            ));
+        if let Some(refusals) = self.describe_refusals(run) {
+            return Some(format!("{refusals} {place}"));
         }
         let reason = run.description().lines().next().unwrap_or_default();
         Some(format!(

@@ -4,6 +4,7 @@
 use itertools::Itertools as _;
 use swelkie_checkers::catalog::Direction;
 use swelkie_checkers::{AnomalyKind, Metric, Validity};
+use swelkie_protocol::text::counted;
 use swelkie_store::baseline::Trend;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
@@ -267,6 +268,13 @@ impl RunResult {
     #[must_use]
     pub fn is_comparable(&self) -> bool {
         ContenderOutcome::of_run(self).is_comparable()
+    }
+
+    /// Returns a phrase such as `refused 3 values`, if the run has passed although it lost values in
+    /// that way.
+    pub(super) fn describe_refusals(&self) -> Option<String> {
+        let refused = refused_values(self.report().filter(|_| self.passed())?);
+        (refused > 0).then(|| format!("refused {}", counted(refused, "value", "values")))
     }
 }
 

@@ -102,7 +102,14 @@ impl Ranking<'_> {
             write_next_command(out, run);
         }
         if let Some((label, node, run)) = example {
-            out.fact(label, &format!("{}, {}", full_name(node), run.name()));
+            let place = format!("{}, {}", full_name(node), run.name());
+            out.fact(
+                label,
+                &[place]
+                    .into_iter()
+                    .chain(run.describe_refusals())
+                    .join(": "),
+            );
             write_next_command(out, run);
         }
         if let Some(advice) = advice {

@@ -6,6 +6,7 @@
 
 mod charts;
 mod choice;
+mod ci;
 mod conclusion;
 mod confirmation;
 mod contender;
