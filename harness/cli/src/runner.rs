@@ -392,7 +392,10 @@ impl<'a> Runner<'a> {
                     write(out, results);
                     // Do not use the label `report`, because the summaries of single runs already
                     // use it.
-                    write_page_path(out, "suite report", page.as_deref());
+                    if let Some(page) = &page {
+                        out.blank_line();
+                        out.fact_unwrapped("suite report", &safe(&page.to_string_lossy()));
+                    }
                 },
             )?;
         }
@@ -428,7 +431,9 @@ impl<'a> Runner<'a> {
             },
             |out| {
                 ranking.write(out);
-                write_page_path(out, "report", page.as_deref());
+                if let Some(page) = &page {
+                    out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
+                }
             },
         )?;
         self.reporter.finish(ranking.results.exit_status);
@@ -507,13 +512,6 @@ pub(crate) fn warn_about_page(store: &Path, error: &io::Error) {
         "cannot write a page in {}: {error}",
         store.display()
     ));
-}
-
-fn write_page_path(out: &mut SummaryWriter, label: &str, page: Option<&Path>) {
-    if let Some(page) = page {
-        out.blank_line();
-        out.fact_unwrapped(label, &safe(&page.to_string_lossy()));
-    }
 }
 
 /// Writes runs to the JUnit file and then prints them, so that not even SIGKILL loses a printed failure.

@@ -1,6 +1,8 @@
 //! Renders the results of a Swelkie run for terminals, browsers, CI systems and other tools.
 //!
-//! - [`summary`], [`show`], [`listing`] and [`hunt`] produce terminal output.
+//! - [`summary`], [`show`] and [`listing`] produce terminal output.
+//! - [`parts`] has the tables, facts and sections of suites, comparisons and [hunts](hunt), for both
+//!   the terminal and a page.
 //! - [`html`] produces the self-contained HTML report, and [`serve`] serves a store over HTTP.
 //!   [`page`] is the frame that all HTML pages share.
 //! - [`ci`] produces JUnit XML and the GitHub and GitLab log formats.
@@ -42,9 +44,9 @@ pub mod hunt;
 mod layout;
 pub mod listing;
 pub mod page;
+pub mod parts;
 pub mod render;
 pub mod serve;
 pub mod shell;
 pub mod show;
-pub mod suite;
 pub mod summary;

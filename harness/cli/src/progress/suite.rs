@@ -36,6 +36,8 @@ pub(crate) struct SuiteProgress {
     is_comparison: bool,
     /// The total number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
+    /// The number of finished runs that have a verdict, and have failed.
+    failed: u64,
     tests: Vec<TestCase>,
     completion: Completion,
     notes: SlownessNotes,
@@ -52,6 +54,7 @@ impl SuiteProgress {
             listed,
             is_comparison: false,
             total: tests.iter().map(TestCase::len).sum(),
+            failed: 0,
             tests: tests.to_vec(),
             completion,
             notes: SlownessNotes::default(),
@@ -107,8 +110,8 @@ impl SuiteProgress {
             Some(total) => vec![format!("{} of {total} runs", state.done)],
             None => vec![format!("{} runs", state.done)],
         };
-        if state.failed > 0 && !self.is_comparison {
-            parts.push(format!("{} failed", state.failed));
+        if self.failed > 0 && !self.is_comparison {
+            parts.push(format!("{} failed", self.failed));
         }
 
         // There is room for the details of one run. Choose the oldest, which the user is most
@@ -143,6 +146,7 @@ impl Watcher for SuiteProgress {
             return;
         }
 
+        self.failed += u64::from(run.failed() && !run.is_undecided());
         let is_measurement = self.is_comparison && run.is_comparable();
         if is_measurement {
             // The table has the figures, so the line only shows progress.
@@ -151,8 +155,7 @@ impl Watcher for SuiteProgress {
                 self.line.info(&format!("done    {name}, {}", run.name()));
             }
         } else if run.failed() || self.listed == ListedRuns::All {
-            let label = run.status().name();
-            self.line.info(&format_run_line(label, test, run));
+            self.line.info(&format_run_line(test, run));
         }
     }
 

@@ -428,7 +428,7 @@ pub(crate) fn redact(text: &str) -> String {
             "$1 [duration]",
         ),
         (
-            format!(r"((?:as expected|(?:runs?|tests) failed)[^(\n]*)\({DURATION}\)"),
+            format!(r"((?:as expected|(?:runs?|tests) failed|the limit on)[^(\n]*)\({DURATION}\)"),
             "$1([duration])",
         ),
     ] {

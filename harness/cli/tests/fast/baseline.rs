@@ -128,18 +128,30 @@ fn costlier_node_fails_the_suite_in_every_output() {
     let sentence = "Limit not met in cost: messages per operation +100%";
     let summary = text(&output.stdout);
     assert_says(&summary, sentence);
-    assert_says(&summary, "FAILED: ci: 1 of 2 tests failed");
+    assert_says(
+        &summary,
+        "FAILED: ci: cost missed the limit on messages per operation",
+    );
     assert_says(&summary, "dependency `cost` did not meet its limits");
     assert_says(&summary, "The baseline is base.json.");
     assert!(!summary.contains("Chance"), "{summary}");
     assert_says(&summary, "+100% limit not met");
+
+    // The row of the limit is highlighted, and leads to the section of its test.
+    let page = project.read("store/suite/ci-2/report.html");
+    let (before, table) = page.split_once(r#"id="baseline""#).unwrap();
+    let (_, row) = table.split_once(r#"<tr class="failed">"#).unwrap();
+    assert!(
+        row.contains(r##"<a href="#about-cost">limit not met</a>"##),
+        "{row}"
+    );
+    assert!(page.contains(r#"id="about-cost""#), "{page}");
     assert_says(&project.read("junit.xml"), "failures=\"1\"");
     assert_says(&project.read("junit.xml"), "messages per operation +100%");
 
     // Of the two limits, the page marks only the one that was missed.
-    let page = project.read("store/suite/ci-2/report.html");
     assert_says(&page, sentence);
-    let marked = page
+    let marked = before
         .split("<tr")
         .filter(|row| row.starts_with(" class=\"failed"));
     let [row] = marked.collect::<Vec<_>>()[..] else {
@@ -181,7 +193,7 @@ fn limit_applies_to_the_mean_and_not_to_each_run() {
     let summary = check([1.0, 0.5, 1.0], 1);
     assert_says(
         &summary,
-        "the mean of 3 runs misses a limit that refers to the baseline",
+        "FAILED: ci: cost missed the limit on messages per operation",
     );
     assert_says(
         &summary,

@@ -467,7 +467,7 @@ fn aborted_series_prints_no_stale_verdict() {
     let err = text(&output.stderr);
     assert_eq!(status(&output), 2, "{out}{err}");
     assert!(
-        out.contains("\nINCOMPLETE: echo: 1 of 3 runs")
+        out.contains("\nINCOMPLETE: echo: 2 of 3 runs skipped")
             && out.contains("node was edited or rebuilt")
             && !out.contains("Everything"),
         "{out}"

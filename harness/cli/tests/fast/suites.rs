@@ -739,7 +739,7 @@ fn page_links_to_each_run() {
         files.push(url.rsplit('/').next().unwrap());
     }
     assert_eq!(files, ["report.html", "report.html"]);
-    assert!(html.contains("<li><a>seed 2</a>"), "{html}");
+    assert!(html.contains("<li>seed 2: "), "{html}");
 }
 
 #[test]
@@ -796,13 +796,43 @@ fn valid_runs_of_a_test_that_expects_a_failure_are_kept_and_marked() {
     assert_eq!(result.status, 1, "{result}");
 
     let page = project.read(result.fact("suite report"));
-    for seed in [2, 3] {
-        assert!(
-            page.contains(&format!("report.html\">seed {seed}</a>")),
-            "{page}"
-        );
+    for link in [
+        "-2/report.html\">Open the run</a>",
+        "-3/report.html\">seed 3</a>",
+    ] {
+        assert!(page.contains(link), "{page}");
     }
     let list = project.run("show --list").stdout;
     assert_eq!(list.matches("INVALID (expected)").count(), 1, "{list}");
     assert_eq!(list.matches("valid (unexpected)").count(), 2, "{list}");
+}
+
+#[test]
+fn run_without_a_verdict_is_not_a_failure() {
+    let project = common::project::Project::new();
+    let name = "a test with a name that is longer than any that used to fit into the table";
+    project.write(
+        "ci.toml",
+        &format!(
+            "[[test]]\nname = '{name}'\nworkload = 'kafka'\nbuiltin = 'kafka'\nsim = true\n\
+             seeds = [1, 2]\ntime-limit = '20s'\nassert = ['kafka.lag.max < 2s']"
+        ),
+    );
+
+    let result = project.run("suite ci.toml");
+    assert_eq!(result.status, 2, "{result}");
+    let expected =
+        format!("INCOMPLETE: ci: {name} left the limit on kafka.lag.max undecided in 2 of 2");
+    assert!(result.stdout.starts_with(&expected), "{result}");
+    let page = project.read(result.fact("suite report"));
+    for text in [result.to_string(), page] {
+        assert!(
+            text.contains("2 UNKNOWN") && !text.contains("FAILED"),
+            "{text}"
+        );
+    }
+
+    let test = &project.run("suite ci.toml --json").json()["tests"][0];
+    assert_eq!(test["counts"]["failed"], 2);
+    assert!(test["failure_rate"]["estimate"].is_null(), "{test}");
 }

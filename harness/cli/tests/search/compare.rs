@@ -129,7 +129,7 @@ fn tolerance_is_claimed_only_for_default_parameters() {
 }
 
 #[test]
-fn long_comparison_has_an_answer_of_three_sentences() {
+fn long_comparison_has_a_short_answer_that_begins_with_the_choice() {
     let directory = tempfile::tempdir().unwrap();
     let mut line = "--builtin flood --builtin hub --time-limit 1 --rate 20 --seed 7 \
                     --test-count 1 --no-store"
@@ -140,9 +140,11 @@ fn long_comparison_has_an_answer_of_three_sentences() {
 
     let out = text(&compare(directory.path(), &line).stdout);
     let (answer, _) = out.split_once("\n\n").expect(&out);
-    assert_eq!(answer.lines().count(), 3, "{out}");
+    assert_eq!(answer.lines().count(), 2, "{out}");
+    assert_eq!(out.matches("  lost values  ").count(), 5, "{out}");
     assert!(
-        answer.contains("hub (ignores topology) sent the fewest"),
+        answer
+            .starts_with("Of the most reliable contenders, hub (ignores topology) sent the fewest"),
         "{out}"
     );
 }
@@ -166,9 +168,9 @@ fn tie_of_some_contenders_is_told_apart_from_a_tie_of_all() {
     let (answer, _) = answer_and_rings(
         "--builtin flood --builtin hop-limit:hops=9 --builtin sample:probability=1,back=yes",
     );
-    let expected = "flood and hop-limit:hops=9 share the lead in messages, \
-                    but all 3 are too close to rank by median time to all nodes.";
-    assert!(answer.ends_with(expected), "{answer}");
+    let expected = "The runs do not show which of flood and hop-limit:hops=9 is best by messages. \
+                    The runs do not show which of flood, hop-limit:hops=9 and sample";
+    assert!(answer.starts_with(expected), "{answer}");
 }
 
 #[test]
@@ -190,7 +192,7 @@ fn less_reliable_contender_beats_nobody_in_the_text_or_in_the_charts() {
         "--builtin flood --builtin flood-retry --builtin sample:probability=0.3 --rate 30",
     );
     assert!(
-        answer.contains("Of these, flood sent the fewest messages"),
+        answer.contains("Of the most reliable contenders, flood sent the fewest messages"),
         "{answer}"
     );
     assert!(
@@ -315,9 +317,7 @@ fn node_that_refuses_values_is_not_the_cheapest() {
     );
 
     assert!(
-        comparison
-            .stdout
-            .contains("picky (live) acknowledged fewer values"),
+        comparison.stdout.contains("picky (live)  refused values"),
         "{comparison}"
     );
     assert!(!comparison.stdout.contains("fewest"), "{comparison}");
@@ -336,13 +336,14 @@ fn store_that_refuses_requests_or_serves_few_does_not_win() {
              --time-limit 3 --seed 1 --test-count 1"
         ));
 
-        let lines: Vec<&str> = comparison.stdout.lines().collect();
         assert!(
-            lines[0].starts_with("good passed, at 2 messages"),
+            comparison.stdout.starts_with("The choice is good,"),
             "{comparison}"
         );
-        let shortfall = format!("{name} had fewer successful operations (");
-        assert!(lines[1].starts_with(&shortfall), "{comparison}");
+        assert!(
+            comparison.fact(name).starts_with("served less"),
+            "{comparison}"
+        );
 
         // Nor does it beat the other in the chart, which has a ring for each unbeaten contender.
         let page = project.read(comparison.fact("report"));
@@ -390,6 +391,13 @@ fn cheapest_contender_within_the_limits_wins() {
     let comparison = run("net.servers.msgs-per-op < 0.01");
     let expected = "None of the most reliable contenders met the limits.";
     assert!(comparison.stdout.starts_with(expected), "{comparison}");
+    assert!(
+        project
+            .read(comparison.fact("report"))
+            .contains("<title>Failed: ")
+    );
+    // The figure of the limit has no second column.
+    assert!(!comparison.stdout.contains("per op "), "{comparison}");
 }
 
 #[test]
@@ -398,7 +406,7 @@ fn contender_that_loses_a_few_values_does_not_win_within_the_limits() {
         "compare --time-limit 2 --node-count 9 --seed 1 --builtin sample --topology total \
          --vary fanout=4,8 --assert 'broadcast.stable-latency.p50 < 600ms' --no-store",
     );
-    let expected = "Of the valid contenders, only sample:fanout=8 met the limits.";
+    let expected = "The choice is sample:fanout=8, because the others are ruled out.";
     assert!(comparison.stdout.starts_with(expected), "{comparison}");
 }
 
@@ -495,15 +503,15 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
         ">flood</li>",
         ">sample:fanout=1,among=others (ignores topology)</li>",
         "median time to all nodes in ms",
-        "<table>",
-        "report.html\">sample:fanout=1,among=others</a>",
+        "<table ",
+        "report.html\">sample:<wbr>fanout=1,<wbr>among=others</a>",
     ] {
         (_, rest) = rest.split_once(part).expect(part);
     }
 }
 
 #[test]
-fn long_name_is_wrapped_and_displaces_only_the_bytes() {
+fn long_name_is_wrapped_and_displaces_no_column_that_the_table_is_sorted_by() {
     let directory = tempfile::tempdir().unwrap();
     let long = "sample:back=no,probability=0.2930000000001,among=others";
     for (sort, has_bytes) in [("msgs", false), ("bytes", true)] {
@@ -517,7 +525,7 @@ fn long_name_is_wrapped_and_displaces_only_the_bytes() {
         let titles: String = table.lines().take(2).collect();
         assert_eq!(titles.contains("bytes"), has_bytes, "{out}");
         assert!(
-            titles.contains("per value") && titles.contains("max"),
+            titles.contains("per value") && titles.contains("median"),
             "{out}"
         );
     }
@@ -854,5 +862,5 @@ fn setting_that_refuses_a_value_fails_its_confirmation() {
         quoted_node("picky.py")
     ));
     assert_eq!(run.status, 1, "{run}");
-    assert!(run.stdout.contains("refused 1 value"), "{run}");
+    assert!(run.stdout.contains(": refused 1 value"), "{run}");
 }

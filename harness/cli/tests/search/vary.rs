@@ -306,11 +306,14 @@ fn setting_that_fails_later_gives_way_to_the_next() {
     let comparison = project.run(&format!("{SWEEP} --junit junit.xml"));
     let answer = answer(&comparison).join("\n");
     assert!(
-        answer.starts_with("Of the remaining contenders, only hub:down=20ms met"),
+        answer.starts_with("The choice is hub:down=20ms,"),
         "{answer}"
     );
-    let failure = "hub:down=200ms passed the comparison, but failed the test `extra` with seed 4";
-    assert!(answer.contains(failure), "{answer}");
+    let failure = "hub:down=200ms, in the test `extra` with seed 4";
+    assert!(
+        comparison.fact("failed later").starts_with(failure),
+        "{comparison}"
+    );
     assert!(
         comparison.stdout.contains("  failed later  "),
         "{comparison}"
@@ -328,11 +331,11 @@ fn suite_confirms_a_winner_without_a_sweep_too() {
         .run("compare ci.toml --builtin flood --builtin flood-retry --seed 1 --no-store");
     let answer = answer(&comparison).join("\n");
     assert!(
-        answer.starts_with("Of the remaining contenders, only flood-retry"),
+        answer.starts_with("The choice is flood-retry,"),
         "{comparison}"
     );
     assert!(
-        answer.contains("flood passed the comparison, but failed"),
+        comparison.fact("failed later").starts_with("flood, in"),
         "{comparison}"
     );
 }
@@ -367,12 +370,8 @@ fn three_failures_leave_no_winner() {
         answer[0],
         "No setting is recommended, because the best 3 failed in further runs."
     );
-    assert_eq!(answer.len(), 4, "{comparison}");
-    assert!(
-        answer[1..]
-            .iter()
-            .all(|line| line.contains("`extra` with seed 4: lost"))
-    );
+    let failures = comparison.stdout.matches("`extra` with seed 4: lost");
+    assert_eq!(failures.count(), 3, "{comparison}");
 }
 
 #[test]

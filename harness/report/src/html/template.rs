@@ -28,9 +28,9 @@ use super::data::ReportData;
 use super::findings::{self, Findings};
 use super::metrics;
 use crate::counterexample::Cluster;
-use crate::page::{self, Additions, Badge, Fact, Page, PageKind, safe_line};
+use crate::page::{self, Additions, Badge, Page, PageKind, safe_line};
+use crate::parts::{Fact, render_facts};
 use crate::show::timeline;
-use crate::suite::baseline_section;
 use crate::summary::{
     CATCH_UP_HEADING, baseline, describe_duration, format_catch_up, format_fault_end, has_catch_up,
 };
@@ -163,8 +163,8 @@ fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
     }
 
     let run = html! {
-        (baseline_section(report.baseline.as_ref()))
-        (page::facts(&run_facts(report, data)))
+        @if let Some(changes) = &report.baseline { (crate::summary::baseline::render_table(changes, None)) }
+        (render_facts(&run_facts(report, data)))
         (page::section("result", "Result", metrics::key_metrics(report)))
         (faults(&report.faults))
         (metrics_section(&report.metrics))

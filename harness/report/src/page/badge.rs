@@ -6,6 +6,8 @@ use swelkie_checkers::Validity;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
+use crate::summary::{BAD, GOOD, SummaryWriter, UNDECIDED};
+
 /// A verdict as pages show it. Runs are valid or invalid, and groups of runs pass or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -68,6 +70,16 @@ impl Badge {
             span.verdict.(self.class()) {
                 span.icon aria-hidden="true" { (self.icon()) } " " (self.label())
             }
+        }
+    }
+
+    /// Returns the word with which the terminal output of a suite or a hunt begins.
+    #[must_use]
+    pub fn paint(self, out: &SummaryWriter) -> String {
+        match self {
+            Badge::Passed => out.paint("Passed", GOOD),
+            Badge::Failed => out.paint("FAILED", BAD),
+            _ => out.paint("INCOMPLETE", UNDECIDED),
         }
     }
 

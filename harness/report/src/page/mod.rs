@@ -17,7 +17,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::excerpt;
 use swelkie_store::output::{OutputFile, OutputKind};
-use swelkie_store::report::Report;
+
+use crate::parts::{Fact, render_facts};
 
 pub use badge::Badge;
 pub(crate) use entry::PageEntry;
@@ -37,10 +38,6 @@ const SAVED_PAGE_DEPTH: usize = 2;
 
 /// Longer text is truncated.
 const MAX_TEXT_CHARS: usize = 4_000;
-
-/// The length at which a command is truncated. A part of a command would be another command, so this
-/// is far above real use. It only bounds the size of the page for a damaged or hostile run.
-const MAX_COMMAND_CHARS: usize = 32 << 10;
 
 /// The bytes that are percent-encoded in a path segment: all but the unreserved characters.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
@@ -100,33 +97,6 @@ impl PageKind {
             OutputFile::in_store(&directory.join(self.file_name()), OutputKind::Page)?,
             OutputFile::in_store(&directory.join(PageEntry::FILE), OutputKind::PageEntry)?,
         ])
-    }
-}
-
-/// A labeled value in the header of a page.
-#[derive(Clone, Debug)]
-pub struct Fact {
-    name: &'static str,
-    text: String,
-    is_command: bool,
-}
-
-impl Fact {
-    /// Creates a fact that is shown as plain text.
-    pub fn new(name: &'static str, text: impl ToString) -> Fact {
-        Fact {
-            name,
-            text: text.to_string(),
-            is_command: false,
-        }
-    }
-
-    /// Creates a fact that is shown as code on a line of its own. One click selects all of it.
-    pub fn command(name: &'static str, command: impl ToString) -> Fact {
-        Fact {
-            is_command: true,
-            ..Fact::new(name, command)
-        }
     }
 }
 
@@ -242,26 +212,7 @@ impl Page {
             }
             @for line in further.lines() { p.prose.headline { (with_code(&safe_line(line))) } }
             @if is_experiment { p.prose.headline { (with_code(&safe_line(&self.headline))) } }
-            (facts(&self.facts))
-        }
-    }
-}
-
-/// Renders facts as a list of names and values.
-#[must_use]
-pub fn facts(facts: &[Fact]) -> Html {
-    html! {
-        @if !facts.is_empty() {
-            dl.facts {
-                @for fact in facts {
-                    dt { (fact.name) }
-                    @if fact.is_command {
-                        dd.wide { code.command { (excerpt(&fact.text, MAX_COMMAND_CHARS)) } }
-                    } @else {
-                        dd { (safe_line(&fact.text)) }
-                    }
-                }
-            }
+            (render_facts(&self.facts))
         }
     }
 }
@@ -331,14 +282,8 @@ pub fn warnings(warnings: &[impl ToString]) -> Html {
     section("warnings", "Warnings", list)
 }
 
-/// Returns the URL of a run's HTML report, relative to a page that is saved two levels below
-/// `store`. The run may be outside the store. Returns `None` if the run has no report.
-#[must_use]
-pub fn run_url(store: &Path, run: &Report) -> Option<String> {
-    file_url(store, run.run.report.as_ref()?)
-}
-
-/// Returns the URL of `file`, like [`run_url`]. Returns `None` if the file does not exist.
+/// Returns the URL of `file`, relative to a page that is saved two levels below `store`. The file
+/// may be outside the store. Returns `None` if it does not exist.
 pub(crate) fn file_url(store: &Path, file: &Path) -> Option<String> {
     let file = file.canonicalize().ok()?;
     let store = store.canonicalize().ok()?;
@@ -382,13 +327,6 @@ pub(crate) fn safe_line(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #[test]
-    fn long_command_is_not_truncated() {
-        let command = format!("swelkie test {}", "x".repeat(10_000));
-        let html = super::facts(&[super::Fact::command("reproduce", &command)]).into_string();
-        assert!(html.contains(&command));
-    }
-
     #[test]
     fn warning_keeps_its_lines_and_is_escaped() {
         let html = super::warnings(&["first\n<second>"]).into_string();

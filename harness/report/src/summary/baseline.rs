@@ -2,17 +2,21 @@
 //! show the same sentences and the same table.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use itertools::Itertools as _;
+use maud::{Html, html};
 use swelkie_checkers::assertion::format_change;
 use swelkie_checkers::{Metric, TimeRange, catalog};
 use swelkie_protocol::text::{counted, excerpt, list, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_store::baseline::{Changes, FigureChange, LimitOutcome, TestChanges, Trend, Unit};
 
-use super::{FAINT, Overview, SummaryWriter, safe, validity_label};
+use super::{Overview, SummaryWriter, safe, validity_label};
+use crate::page;
+use crate::parts::{Cell, Link, Mark, Table};
 
-/// The length at which the names of tests and metrics are truncated.
+/// The length at which the name of a metric is truncated.
 const MAX_NAME: usize = 48;
 /// The maximum number of seeds, or of new tests, that a sentence lists.
 const MAX_LISTED: usize = 5;
@@ -24,7 +28,7 @@ const LARGE_CHANGE: f64 = 1.2;
 pub fn sentences(changes: &Changes) -> Vec<String> {
     let about = |test: &TestChanges| match changes.tests.len() {
         1 => String::new(),
-        _ => format!(" in {}", excerpt(&test.name, MAX_NAME)),
+        _ => format!(" in {}", safe(&test.name)),
     };
 
     let mut lines = Vec::new();
@@ -82,9 +86,7 @@ pub fn sentences(changes: &Changes) -> Vec<String> {
     }
 
     let new_tests = changes.tests.iter().filter(|test| test.is_new);
-    let names: Vec<String> = new_tests
-        .map(|test| excerpt(&test.name, MAX_NAME))
-        .collect();
+    let names: Vec<String> = new_tests.map(|test| safe(&test.name)).collect();
     if !names.is_empty() {
         lines.push(format!(
             "Not compared, because the baseline has no result: {}.",
@@ -288,53 +290,49 @@ fn format_value(value: Option<f64>, range: Option<TimeRange>, unit: Unit) -> Str
     }
 }
 
-/// Returns the sentences and the table. Their texts are safe to print on a terminal.
+/// Returns the sentences and the table, for a job summary.
 #[must_use]
 pub fn overview(changes: &Changes) -> Overview {
-    let titles = ["test", "metric", "baseline", "now", "change", ""];
-    let mut rows = vec![Vec::from(titles.map(String::from))];
+    table(changes).overview(sentences(changes))
+}
+
+/// Returns the table of the figures that were compared.
+fn table(changes: &Changes) -> Table {
+    let mut rows = Vec::new();
     for test in &changes.tests {
-        // Only the first row of a test has its name.
-        let mut name = excerpt(&test.name, MAX_NAME);
+        // Only the first row of a test has its name, and only if there are other tests.
+        let mut name = (changes.tests.len() > 1).then(|| test.name.clone());
         for figure in &test.figures {
             rows.push(vec![
-                std::mem::take(&mut name),
-                label(&figure.metric),
-                format_value(figure.baseline, figure.baseline_range, figure.unit),
-                format_value(figure.current, figure.current_range, figure.unit),
-                percentage(figure).unwrap_or_default(),
-                remark(figure).to_owned(),
+                name.take().unwrap_or_default().into(),
+                label(&figure.metric).into(),
+                format_value(figure.baseline, figure.baseline_range, figure.unit).into(),
+                format_value(figure.current, figure.current_range, figure.unit).into(),
+                percentage(figure).unwrap_or_default().into(),
+                remark(test, figure),
             ]);
         }
     }
 
-    let mut text_columns = 2;
-    if changes.tests.len() == 1 {
-        text_columns = 1;
-        for row in &mut rows {
-            row.remove(0);
-        }
-    }
-    if rows.len() == 1 {
-        rows.clear();
-    }
-    Overview {
-        sentences: sentences(changes),
-        rows,
-        text_columns,
-        notes: notes(changes),
-    }
+    let mut table = Table::new(
+        &["test", "metric"],
+        &["baseline", "now", "change", ""],
+        &rows,
+    );
+    table.notes = notes(changes);
+    table
 }
 
-fn remark(figure: &FigureChange) -> &'static str {
+fn remark(test: &TestChanges, figure: &FigureChange) -> Cell {
     match figure.trend {
-        _ if figure.missed_limit => "limit not met",
-        Trend::Same => "",
-        Trend::Unclear => "unclear",
-        Trend::Better => "better",
-        Trend::Worse => "worse",
-        Trend::Changed => "changed",
-        Trend::NotComparable => "not comparable",
+        _ if figure.missed_limit => Cell::marked("limit not met", Mark::Failed)
+            .linked(Some(Link::Section(test.name.clone()))),
+        Trend::Same => Cell::default(),
+        Trend::Unclear => "unclear".into(),
+        Trend::Better => "better".into(),
+        Trend::Worse => Cell::marked("worse", Mark::Missed),
+        Trend::Changed => "changed".into(),
+        Trend::NotComparable => "not comparable".into(),
     }
 }
 
@@ -423,14 +421,20 @@ pub fn write_sentences(out: &mut SummaryWriter, changes: &Changes) {
 
 /// Writes the table of the [`overview`] as a paragraph.
 pub fn write_table(out: &mut SummaryWriter, changes: &Changes) {
-    let table = overview(changes);
-    if table.rows.is_empty() {
-        return;
+    let table = table(changes);
+    if !table.is_empty() {
+        table.write(out);
+        out.blank_line();
     }
-    out.blank_line();
-    out.table(table.text_columns, &table.rows);
-    for note in &table.notes {
-        out.wrapped(&out.paint(&format!("({note})"), FAINT), 1);
+}
+
+/// Renders the table of the [`overview`] as a section. For `store`, see [`Cell::render`].
+#[must_use]
+pub fn render_table(changes: &Changes, store: Option<&Path>) -> Html {
+    let table = table(changes);
+    html! {
+        @if !table.is_empty() {
+            (page::section("baseline", "Compared with the baseline", table.render(store)))
+        }
     }
-    out.blank_line();
 }

@@ -1,46 +1,139 @@
-//! The terminal output for the tests that failed or were skipped.
+//! The sections about the tests that failed, had no verdict or were skipped.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use itertools::Itertools as _;
+use maud::html;
 use swelkie_checkers::{AnomalyKind, Validity};
+use swelkie_lab::interval::Confidence;
 use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::units::percent;
+use swelkie_report::parts::{Block, Cell, Fact, Mark, Section};
 use swelkie_report::shell;
 use swelkie_report::show::timeline;
-use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
+use swelkie_report::summary::baseline::describe_limits;
 use swelkie_store::report::Report;
 use swelkie_store::{NEVER_ANSWERING, REFUSED};
 
-use super::table::short_name;
+use super::page::run_list;
 use super::{RunOutcome, RunResult, RunStatus, TestResults, group_anomalies};
 
-/// Writes why runs of `test` failed. The first failure is shown as `swelkie test` shows it, unless
-/// it only repeats that of an `earlier` test.
-pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
-    if let Some(run) = test.first_failure() {
-        if let Some(original) = earlier.iter().find(|other| repeats(test, other)) {
-            write_repetition(out, test, run, original);
-        } else {
-            write_first_failure(out, test, run);
-            write_typical_mistakes(out, test, earlier);
+/// Returns the section that says why runs of `test` did not pass, if any did not. It shows the first
+/// of them as `swelkie test` does.
+///
+/// For a page, pass its `store`. A terminal leaves out the further runs, and has only two lines for a
+/// failure that repeats that of an `earlier` test.
+pub(super) fn failure_section<'a>(
+    test: &TestResults<'a>,
+    earlier: &[TestResults],
+    store: Option<&Path>,
+) -> Option<Section<'a>> {
+    let run = test.first_failure()?;
+    let name = &test.test.name;
+    let mut section = Section {
+        name: name.clone(),
+        label: verdict_label(run),
+        title: format!("{name}: {}", describe_failures(test)),
+        blocks: Vec::new(),
+    };
+
+    let original = earlier.iter().find(|other| repeats(test, other));
+    if let (Some(original), None) = (original, store) {
+        if let [_] = test.runs {
+            section.title = format!("{name}, {}: {}", run.name(), run.description());
         }
+        section.title += &format!(", as in {}", original.test.name);
+        section.blocks.push(Block::Facts(vec![next_command(run)]));
+        return Some(section);
     }
+
+    // Use a short heading for a single run that should have been valid, because the run's summary
+    // says the rest.
+    let mut facts = describe_addition(test);
+    let should_be_valid = test.test.expect.validity == Validity::Valid;
+    if test.runs.len() == 1 && should_be_valid && run.report().is_some() {
+        section.title = format!("{name}, {}", run.name());
+    } else {
+        let label = if run.is_undecided() {
+            "no verdict"
+        } else {
+            "first failure"
+        };
+        facts.push(Fact::new(
+            label,
+            format!("{}: {}", run.name(), run.description()),
+        ));
+    }
+    facts.extend(failure_rate(test).filter(|_| store.is_some()));
+    section.blocks.extend([Block::Facts(facts), evidence(run)]);
+    section
+        .blocks
+        .extend(typical_mistakes(test, earlier).map(Block::Paragraphs));
+
+    let further = test
+        .runs
+        .iter()
+        .filter(|other| other.failed() && !std::ptr::eq(*other, run));
+    let further: Vec<&RunResult> = further.collect();
+    if let Some(store) = store
+        && !further.is_empty()
+    {
+        let list = run_list(html! { "Further runs that did not pass" }, &further, store);
+        section.blocks.push(Block::Html(list));
+    }
+    Some(section)
 }
 
-/// Writes where to find the runs that did most to break the limits of `test` that refer to the
-/// baseline. Writes nothing if a run has failed, because that failure matters more.
-pub(super) fn write_worst_runs(out: &mut SummaryWriter, test: &TestResults) {
-    if test.first_failure().is_some() {
-        return;
-    }
+/// Returns the section of a test whose runs have passed, if their mean has missed a limit that refers
+/// to the baseline.
+pub(super) fn mean_section<'a>(test: &TestResults<'a>) -> Option<Section<'a>> {
+    let changes = test.changes.as_ref().filter(|_| test.has_failed())?;
+    let mut blocks = vec![Block::Text(describe_limits(changes).join(" "))];
     for run in test.worst_runs() {
-        out.blank_line();
-        out.fact(
-            "worst run",
-            &format!("{}, {}", short_name(test.test), run.name()),
-        );
-        write_command_and_files(out, run);
+        blocks.push(Block::Facts(worst_run(test, run)));
+        blocks.extend(run.report().map(Block::Summary));
     }
+
+    let link = test.worst_runs().next().and_then(RunResult::link);
+    Some(Section {
+        name: test.test.name.clone(),
+        label: Cell::marked("FAILED", Mark::Failed).linked(link),
+        title: test.test.name.clone(),
+        blocks,
+    })
+}
+
+/// Says where to find a `run` that did most to break a limit of `test` that refers to the baseline.
+pub(super) fn worst_run(test: &TestResults, run: &RunResult) -> Vec<Fact> {
+    let name = format!("{}, {}", test.test.name, run.name());
+    [vec![Fact::new("worst run", name)], command_and_files(run)].concat()
+}
+
+/// Returns the word for a `run` that did not pass, with a link to its report.
+pub(super) fn verdict_label(run: &RunResult) -> Cell {
+    let word = if run.is_undecided() {
+        "UNKNOWN"
+    } else {
+        "FAILED"
+    };
+    Cell::marked(word, run.mark()).linked(run.link())
+}
+
+/// Returns the failure rate with its confidence interval, or `None` for fewer than two verdicts.
+pub(super) fn failure_rate(test: &TestResults) -> Option<Fact> {
+    let rate = test.failure_rate();
+    if rate.trials < 2 {
+        return None;
+    }
+    let interval = rate.interval(Confidence::P95);
+    let text = format!(
+        "{} (95% confidence interval: {} to {})",
+        percent(rate.estimate()?),
+        percent(interval.low),
+        percent(interval.high)
+    );
+    Some(Fact::new("failure rate", text))
 }
 
 /// The parts of an anomaly that stay the same when one bug fails several tests.
@@ -108,112 +201,64 @@ pub(super) fn repeats(test: &TestResults, other: &TestResults) -> bool {
         })
 }
 
-fn write_repetition(
-    out: &mut SummaryWriter,
-    test: &TestResults,
-    run: &RunResult,
-    original: &TestResults,
-) {
-    let name = short_name(test.test);
-    let failure = match test.runs {
-        [_] => format!("{name}, {}: {}", run.name(), run.description()),
-        _ => format!("{name}: {}", describe_failures(test)),
-    };
-    let heading = format!(
-        "{}  {}, as in {}",
-        out.paint("FAILED", BAD),
-        safe(&failure),
-        short_name(original.test)
-    );
-    out.blank_line();
-    out.wrapped(&heading, "FAILED  ".len());
-
+/// Returns the command that explains what went wrong in `run`.
+pub(super) fn next_command(run: &RunResult) -> Fact {
     if let Some(report) = run.report()
         && let Some(directory) = &report.run.directory
     {
-        let command = shell::for_run(&report.run, "show", directory);
-        out.fact_unwrapped("details", &safe(&command));
+        Fact::command("details", shell::for_run(&report.run, "show", directory))
     } else {
-        out.fact_unwrapped("reproduce", &safe(&run.command));
+        Fact::command("reproduce", &run.command)
     }
 }
 
-fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunResult) {
-    let Some(report) = run.report() else {
-        write_heading(out, test, run);
-        write_command_and_files(out, run);
-        return;
-    };
-
-    // Use a short heading for a single run that should have been valid, because the run's summary
-    // says the rest.
-    if test.runs.len() == 1 && test.test.expect.validity == Validity::Valid {
-        let label = out.paint("FAILED", BAD);
-        out.blank_line();
-        out.line(&format!(
-            "{label}  {}, {}",
-            short_name(test.test),
-            run.name()
-        ));
-        write_addition(out, test);
-    } else {
-        write_heading(out, test, run);
+fn evidence(run: &RunResult) -> Block<'_> {
+    match run.report() {
+        Some(report) => Block::Summary(report),
+        None => Block::Facts(command_and_files(run)),
     }
-    out.blank_line();
-    summary::write_summary(out, report);
 }
 
-/// Describes the failed runs of a test, such as `2 of 5 runs: lost in 2 runs (seeds 1, 4)`.
+/// Describes the runs of a test that did not pass, such as `2 of 5 runs: lost in 2 runs (seeds 1, 4)`.
 pub(super) fn describe_failures(test: &TestResults) -> String {
-    let counts = test.counts();
-    format!(
-        "{} of {}: {}",
-        grouped(counts.failed),
-        counted(counts.completed(), "run", "runs"),
-        group_anomalies(test.runs).iter().join(", ")
-    )
-}
+    let (undecided, failed): (Vec<&RunResult>, Vec<&RunResult>) = test
+        .runs
+        .iter()
+        .filter(|run| run.failed())
+        .partition(|run| run.is_undecided());
+    let describe = |runs: &[&RunResult]| group_anomalies(runs.iter().copied()).iter().join(", ");
 
-/// Describes the skipped runs of a test, such as `2 runs: the budget was exhausted`, if it has any.
-pub(super) fn describe_skipped(test: &TestResults) -> Option<String> {
-    let mut runs = test.runs.iter();
-    let first = runs.find(|run| run.status() == RunStatus::Skipped)?;
-    let count = counted(test.counts().skipped, "run", "runs");
-    Some(format!("{count}: {}", first.description()))
-}
-
-fn write_heading(out: &mut SummaryWriter, test: &TestResults, first_failure: &RunResult) {
-    let heading = format!(
-        "{}  {}: {}",
-        out.paint("FAILED", BAD),
-        short_name(test.test),
-        safe(&describe_failures(test))
+    let worst = if failed.is_empty() {
+        &undecided
+    } else {
+        &failed
+    };
+    let total = counted(test.counts().completed(), "run", "runs");
+    let mut text = format!(
+        "{} of {total}: {}",
+        grouped(worst.len() as u64),
+        describe(worst)
     );
-    out.blank_line();
-    out.wrapped(&heading, "FAILED  ".len());
-    write_addition(out, test);
-
-    let reason = safe(first_failure.description());
-    out.fact(
-        "first failure",
-        &format!("{}: {reason}", first_failure.name()),
-    );
+    if !failed.is_empty() && !undecided.is_empty() {
+        text += &format!("; without a verdict: {}", describe(&undecided));
+    }
+    text
 }
 
-/// For a test that Swelkie has added to a Gossip Glomers challenge, writes what the test does. The
+/// For a test that Swelkie has added to a Gossip Glomers challenge, says what the test does. The
 /// text of the challenge does not explain such a test.
-fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
+fn describe_addition(test: &TestResults) -> Vec<Fact> {
     let added = test.test.added.as_deref().unwrap_or_default();
     let Some(description) = added.lines().next() else {
-        return;
+        return Vec::new();
     };
-    out.fact("added test", &safe(description));
+
+    let mut facts = vec![Fact::new("added test", description)];
     if failed_report(test).is_some_and(only_lacks_answers) {
-        out.fact(
-            "",
-            "Like every added test, it requires each node to serve its clients.",
-        );
+        let text = "Like every added test, it requires each node to serve its clients.";
+        facts.push(Fact::new("", text));
     }
+    facts
 }
 
 /// Returns `true` if a run failed only because its nodes ignored or refused requests.
@@ -223,13 +268,11 @@ fn only_lacks_answers(report: &Report) -> bool {
         && metrics.all(|each| matches!(each, Some(NEVER_ANSWERING | REFUSED)))
 }
 
-/// Writes the mistakes that an added test is meant to catch. Leaves them out if an `earlier` test
+/// Returns the mistakes that an added test is meant to catch. Leaves them out if an `earlier` test
 /// had one of the same symptoms, because the bug then does not depend on what this test adds.
-fn write_typical_mistakes(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
-    let added = test.test.added.as_deref().unwrap_or_default();
-    let (Some((_, mistakes)), Some(report)) = (added.split_once('\n'), failed_report(test)) else {
-        return;
-    };
+fn typical_mistakes<'a>(test: &TestResults<'a>, earlier: &[TestResults]) -> Option<&'a str> {
+    let (_, mistakes) = test.test.added.as_deref()?.split_once('\n')?;
+    let report = failed_report(test)?;
 
     let own = symptoms(report);
     let is_known = earlier
@@ -238,61 +281,63 @@ fn write_typical_mistakes(out: &mut SummaryWriter, test: &TestResults, earlier: 
         .any(|other| ran_same_code(report, other) && !own.is_disjoint(&symptoms(other)));
     let never_started = report.milestones.zero.is_none();
     if is_known || never_started || only_lacks_answers(report) || report.has_heavy_traffic() {
-        return;
+        return None;
     }
-
-    out.blank_line();
-    for paragraph in mistakes.lines() {
-        out.wrapped(&safe(paragraph), "- ".len());
-    }
+    Some(mistakes)
 }
 
-fn write_command_and_files(out: &mut SummaryWriter, run: &RunResult) {
-    out.fact_unwrapped("reproduce", &safe(&run.command));
+fn command_and_files(run: &RunResult) -> Vec<Fact> {
+    let mut facts = vec![Fact::command("reproduce", &run.command)];
     if let Some(command) = run.report().and_then(timeline::command) {
-        out.fact_unwrapped("timeline", &safe(&command));
+        facts.push(Fact::command("timeline", command));
     }
-    if let Some(directory) = run.directory() {
-        out.fact_unwrapped("files", &safe(&directory.display().to_string()));
-    }
+    facts.extend(files(run));
+    facts
 }
 
-/// Writes why runs of `tests` were canceled or skipped. Consecutive tests that were skipped entirely
-/// share one line if they have the same reason.
-pub(super) fn write_skipped<'a>(
-    out: &mut SummaryWriter,
+fn files(run: &RunResult) -> Option<Fact> {
+    Some(Fact::command("files", run.directory()?.display()))
+}
+
+/// Returns the sections that say why runs of `tests` were canceled or skipped. Consecutive tests that
+/// were skipped entirely share one if they have the same reason.
+pub(super) fn skipped_sections<'a>(
     tests: impl IntoIterator<Item = &'a TestResults<'a>>,
-) {
-    let label = out.paint("SKIPPED", UNDECIDED);
+) -> Vec<Section<'a>> {
+    let section = |title: String, facts: Vec<Fact>| Section {
+        label: Cell::marked("SKIPPED", Mark::Undecided),
+        title,
+        blocks: vec![Block::Facts(facts)],
+        ..Section::default()
+    };
+
+    let mut sections = Vec::new();
     let mut skipped = Vec::new();
     for test in tests {
+        let name = &test.test.name;
+        let runs = test
+            .runs
+            .iter()
+            .filter(|run| run.status() == RunStatus::Skipped);
         if let Some(RunOutcome::Skipped(reason)) = test.runs.first().map(|run| &run.outcome) {
-            skipped.push((reason, test.test));
-        } else if let Some(description) = describe_skipped(test) {
-            let name = short_name(test.test);
-            out.blank_line();
-            out.line(&format!("{label}  {name}: {}", safe(&description)));
-
-            let canceled = test
-                .runs
-                .iter()
-                .filter(|run| run.status() == RunStatus::Skipped);
-            for directory in canceled.filter_map(RunResult::directory) {
-                out.fact_unwrapped("files", &safe(&directory.display().to_string()));
-            }
+            skipped.push((reason, name));
+        } else if let Some(first) = runs.clone().next() {
+            let count = counted(test.counts().skipped, "run", "runs");
+            let title = format!("{name}: {count}: {}", first.description());
+            sections.push(section(title, runs.filter_map(files).collect()));
         }
     }
 
     for group in skipped.chunk_by(|first, second| first.0 == second.0) {
         let (reason, first) = group[0];
-        let names = match group.len() - 1 {
-            0 => short_name(first),
-            others => {
-                let others = counted(others as u64, "other test", "other tests");
-                format!("{} and {others}", short_name(first))
-            }
+        let names = match group.len() as u64 - 1 {
+            0 => first.clone(),
+            others => format!(
+                "{first} and {}",
+                counted(others, "other test", "other tests")
+            ),
         };
-        out.blank_line();
-        out.line(&format!("{label}  {names}: {}", safe(reason)));
+        sections.push(section(format!("{names}: {reason}"), Vec::new()));
     }
+    sections
 }

@@ -6,10 +6,10 @@
 //! per stage.
 //!
 //! ```text
-//!                                                    ┌─► page    for a browser
-//!   suite file ─┐                                    ├─► table   for the terminal
-//!               ├─► tests ─► shard ─► run ─► Results ┼─► json    for scripts
-//!   flags ──────┘                                    └─► ci      JUnit, annotations
+//!                                                    ┌─► page      for a browser
+//!   suite file ─┐                                    ├─► terminal  as text
+//!               ├─► tests ─► shard ─► run ─► Results ┼─► json      for scripts
+//!   flags ──────┘                                    └─► ci        JUnit, annotations
 //! ```
 //!
 //! [`run_suite`] executes simulated runs in parallel, and live runs one at a time. Every run is
@@ -27,6 +27,7 @@ mod expect;
 mod failures;
 mod figures;
 mod file;
+mod headline;
 mod json;
 mod judge;
 mod page;
@@ -39,7 +40,7 @@ mod seeds;
 mod shard;
 mod status;
 mod stress;
-mod table;
+mod terminal;
 #[cfg(test)]
 mod tests;
 mod worker;
@@ -76,7 +77,7 @@ pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
 pub use stress::Stress;
-pub use table::{format_run_line, write_suite, write_sweep};
+pub use terminal::{format_run_line, write_suite, write_sweep};
 pub(crate) use worker::MAX_KEPT_REPORTS;
 pub use worst::{Worst, worst};
 

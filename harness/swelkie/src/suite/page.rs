@@ -1,25 +1,56 @@
-//! Presents the results of a suite as an HTML page.
+//! Presents the results of a suite as an HTML page. The page of a comparison reuses parts of it.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use swelkie_report::page::Page;
-use swelkie_report::suite::{FailedRun, FailedTest, ListedRun, PassedTest, SuiteSummary};
-use swelkie_report::summary::baseline::{describe_limits, sentences};
+use maud::{Html, html};
+use swelkie_protocol::text::{counted, grouped, list};
+use swelkie_protocol::units::short_duration;
+use swelkie_report::page::{self, Page, PageKind};
+use swelkie_report::parts::{Cell, Fact, Medium};
+use swelkie_report::summary::{baseline, safe};
+use swelkie_spec::RunSpec;
 use swelkie_store::paths::create_numbered_directory;
 
-use super::failures::{describe_failures, describe_skipped};
+use super::failures::{failure_section, mean_section, skipped_sections};
+use super::headline::{badge, headline, sentences};
 use super::scorecard::scorecard;
-use super::table::{Table, format_failure_rate, headline};
 use super::{Results, RunResult, TestResults};
 
 /// The maximum number of failed runs, and of passed runs, that the page lists for each test.
 const MAX_LISTED_RUNS: usize = 50;
 
+/// The maximum number of workloads or programs that the header names.
+const MAX_NAMES: usize = 6;
+
 /// Returns the page of `results`, which belongs in a [directory](create_page_directory) of `store`.
 #[must_use]
 pub fn page(results: &Results, store: &Path) -> Page {
-    summarize(results, scorecard(results, true)).page(store)
+    let tests = &results.tests;
+    let body = html! {
+        @if let Some(table) = scorecard(results, Medium::Page) {
+            (page::section("tests", "Tests", table.render(Some(store))))
+        }
+        @if let Some(changes) = &results.baseline { (baseline::render_table(changes, Some(store))) }
+        @for (index, test) in tests.iter().enumerate() {
+            @let section = failure_section(test, &tests[..index], Some(store));
+            @if let Some(section) = section.or_else(|| mean_section(test)) { (section.render(store)) }
+        }
+        (passed_runs(tests, store))
+        @for section in skipped_sections(tests) { (section.render(store)) }
+        (page::warnings(&results.warnings()))
+    };
+    Page {
+        kind: PageKind::Suite,
+        badge: Some(badge(results)),
+        subject: results.name.to_owned(),
+        headline: [vec![headline(results)], sentences(results)]
+            .concat()
+            .join("\n"),
+        facts: facts(results),
+        body,
+    }
 }
 
 /// Creates a directory of `store` for the page of `results`, such as `suite/ci-1`.
@@ -30,104 +61,71 @@ pub fn create_page_directory(results: &Results, store: &Path) -> io::Result<Path
     create_numbered_directory(&store.join("suite"), results.name)
 }
 
-/// Returns the contents of the page of `results`.
-pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> SuiteSummary<'a> {
-    let mut headline = headline(results);
-    for test in &results.tests {
-        if let Some(gap) = test.gap() {
-            headline += &format!("; {}: {gap}", test.test.name);
+/// Returns the facts that say what was tested.
+pub(super) fn facts(results: &Results) -> Vec<Fact> {
+    let distinct = |property: fn(&RunSpec) -> String| {
+        let specs = results.tests.iter().map(|test| &test.test.spec);
+        let values: BTreeSet<String> = specs.map(property).collect();
+        list(&Vec::from_iter(values), MAX_NAMES)
+    };
+
+    let mut facts = Vec::new();
+    if !results.tests.is_empty() {
+        facts.push(Fact::new(
+            "workload",
+            distinct(|spec| spec.workload().to_owned()),
+        ));
+        facts.push(Fact::new("program", distinct(RunSpec::target)));
+        facts.push(Fact::new("mode", distinct(|spec| spec.mode().to_owned())));
+    }
+    facts.push(Fact::new("took", short_duration(results.wall)));
+    facts
+}
+
+fn passed_runs(tests: &[TestResults], store: &Path) -> Html {
+    let mut runs = tests
+        .iter()
+        .flat_map(|test| test.runs)
+        .filter(|run| run.passed());
+    if runs.clone().next().is_none() {
+        return html! {};
+    }
+
+    let content = html! {
+        @for test in tests {
+            @let name = html! { strong { (safe(&test.test.name)) } ", " };
+            @match test.runs.iter().filter(|run| run.passed()).collect::<Vec<_>>()[..] {
+                [] => {}
+                [run] => p { (name) (run_line(run, store)) },
+                ref runs => {
+                    (run_list(html! { (name) (counted(runs.len() as u64, "run", "runs")) }, runs, store))
+                }
+            }
+        }
+        @if runs.any(|run| run.link().is_none()) {
+            p.muted {
+                "A run without a link has no report. To keep the report of every seed, pass "
+                code { "--keep all" } "."
+            }
+        }
+    };
+    page::section("passed", "Passed runs", content)
+}
+
+/// Renders a list of `runs` that shows only its `title` until the reader opens it.
+pub(super) fn run_list(title: Html, runs: &[&RunResult], store: &Path) -> Html {
+    let (listed, others) = runs.split_at(runs.len().min(MAX_LISTED_RUNS));
+    html! {
+        details {
+            summary { (title) }
+            ul { @for run in listed { li { (run_line(run, store)) } } }
+            @if !others.is_empty() { p.muted { (grouped(others.len() as u64)) " more are not listed." } }
         }
     }
-
-    // An anomaly or a missed limit must come before the figures.
-    for sentence in results.baseline.iter().flat_map(sentences) {
-        headline += &format!("\n{sentence}");
-    }
-
-    let table = table.unwrap_or_default();
-    let specs = results.tests.iter().map(|test| &test.test.spec);
-    SuiteSummary {
-        name: results.name,
-        exit_status: results.exit_status,
-        headline,
-        wall: results.wall,
-        specs: specs.collect(),
-        shard_problems: results
-            .shard_problems
-            .iter()
-            .map(ToString::to_string)
-            .collect(),
-        rows: table.rows,
-        failed_rows: table.failed_rows,
-        text_columns: table.text_columns,
-        notes: table.notes,
-        baseline: results.baseline.clone(),
-        failed: results.tests.iter().filter_map(failed_test).collect(),
-        passed: results.tests.iter().filter_map(passed_test).collect(),
-        skipped: results.tests.iter().filter_map(skipped_line).collect(),
-        warnings: results.warnings(),
-    }
 }
 
-fn failed_test<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
-    if test.first_failure().is_none() {
-        return missed_limits(test);
-    }
-
-    let failed = test.runs.iter().filter(|run| run.failed());
-    Some(FailedTest {
-        name: &test.test.name,
-        description: describe_failures(test),
-        added: test.test.added.as_deref(),
-        failure_rate: format_failure_rate(test),
-        runs: failed.take(MAX_LISTED_RUNS).map(failed_run).collect(),
-        run_count: test.counts().failed,
-    })
-}
-
-/// Returns the section of a test whose runs have passed, but whose mean has missed a limit.
-fn missed_limits<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
-    if !test.has_failed() {
-        return None;
-    }
-    let worst: Vec<FailedRun> = test.worst_runs().map(failed_run).collect();
-    let sentences = describe_limits(test.changes.as_ref()?).join(" ");
-    Some(FailedTest {
-        name: &test.test.name,
-        description: format!("{sentences} This run was the furthest beyond the limit:"),
-        added: None,
-        failure_rate: None,
-        run_count: worst.len() as u64,
-        runs: worst,
-    })
-}
-
-pub(super) fn failed_run(run: &RunResult) -> FailedRun<'_> {
-    FailedRun {
-        listed: listed_run(run),
-        command: &run.command,
-        report: run.report(),
-    }
-}
-
-fn passed_test<'a>(test: &TestResults<'a>) -> Option<PassedTest<'a>> {
-    let passed = test.runs.iter().filter(|run| run.passed());
-    let run_count = passed.clone().count() as u64;
-    (run_count > 0).then(|| PassedTest {
-        name: &test.test.name,
-        runs: passed.take(MAX_LISTED_RUNS).map(listed_run).collect(),
-        run_count,
-    })
-}
-
-fn listed_run(run: &RunResult) -> ListedRun<'_> {
-    ListedRun {
-        name: run.name(),
-        description: run.description(),
-        directory: run.directory(),
-    }
-}
-
-fn skipped_line(test: &TestResults) -> Option<String> {
-    Some(format!("{}: {}", test.test.name, describe_skipped(test)?))
+/// Renders the name of `run` as a link to its report, if it has one, followed by its outcome.
+fn run_line(run: &RunResult, store: &Path) -> Html {
+    let name = Cell::from(run.name()).linked(run.link());
+    html! { (name.render(Some(store))) ": " (safe(run.description())) }
 }

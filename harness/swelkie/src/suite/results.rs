@@ -6,6 +6,7 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_lab::interval::Proportion;
+use swelkie_report::parts::Mark;
 use swelkie_report::summary::safe;
 use swelkie_store::ExitStatus;
 use swelkie_store::baseline::{Changes, TestChanges};
@@ -238,19 +239,30 @@ impl<'a> TestResults<'a> {
             .map(|name| Gap::Fault(name))
     }
 
-    /// Returns the first run that failed.
+    /// Returns the first run that failed. One without a verdict is chosen only if there is no other.
     #[must_use]
     pub fn first_failure(&self) -> Option<&'a RunResult> {
-        self.runs.iter().find(|run| run.failed())
+        let failed = self.runs.iter().filter(|run| run.failed());
+        failed.min_by_key(|run| run.is_undecided())
     }
 
-    /// Returns the proportion of completed runs that failed.
+    /// Returns how the test is highlighted.
+    pub(super) fn mark(&self) -> Mark {
+        match self.relative_validity() {
+            Validity::Invalid => Mark::Failed,
+            _ => self.first_failure().map_or(Mark::Plain, RunResult::mark),
+        }
+    }
+
+    /// Returns the proportion of the runs with a verdict that failed.
     #[must_use]
     pub fn failure_rate(&self) -> Proportion {
-        let counts = self.counts();
+        let failed = self.runs.iter().filter(|run| run.mark() == Mark::Failed);
+        let failed = failed.count() as u64;
+        let vacuous = self.summaries().filter(|run| run.is_vacuous).count() as u64;
         Proportion {
-            successes: counts.failed,
-            trials: counts.completed(),
+            successes: failed,
+            trials: failed + self.counts().passed - vacuous,
         }
     }
 }

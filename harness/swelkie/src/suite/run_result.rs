@@ -10,11 +10,14 @@ use swelkie_checkers::stats;
 use swelkie_checkers::{AnomalyKind, Metrics, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
+use swelkie_report::parts::{Link, Mark};
+use swelkie_report::render::REPORT;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::TestCase;
 use super::figures::select_figures;
+use super::status::run_status;
 use super::worst::tracked_metrics;
 
 /// The result of one run of a test, which may have been skipped.
@@ -194,14 +197,40 @@ impl RunResult {
         self.status() == RunStatus::Failed
     }
 
+    /// Returns `true` if the run has [failed](Self::failed) only for want of a verdict. JSON counts
+    /// it among the failed runs, but users must not take it for evidence of a bug.
+    #[must_use]
+    pub fn is_undecided(&self) -> bool {
+        self.failed() && run_status(self) != ExitStatus::Failure
+    }
+
+    /// Returns how the run is highlighted.
+    pub(super) fn mark(&self) -> Mark {
+        match self.status() {
+            RunStatus::Failed if self.is_undecided() => Mark::Undecided,
+            RunStatus::Failed => Mark::Failed,
+            RunStatus::Passed | RunStatus::Skipped => Mark::Plain,
+        }
+    }
+
+    /// Returns the link to the HTML report of the run, if it has one.
+    pub(super) fn link(&self) -> Option<Link> {
+        let report = self.directory()?.join(REPORT);
+        report.exists().then_some(Link::File(report))
+    }
+
     /// Returns `true` if the run failed, and for another reason than a missed limit. The
     /// [added tests](TestCase::originals) would then most likely show the same bug again.
     pub(super) fn cancels_added_tests(&self) -> bool {
-        let only_missed_limits = self.summary().is_some_and(|summary| {
+        self.failed() && !self.has_only_limits_against_it()
+    }
+
+    /// Returns `true` if the run has anomalies, and all are limits that it missed or left undecided.
+    pub(super) fn has_only_limits_against_it(&self) -> bool {
+        self.summary().is_some_and(|summary| {
             let kinds = summary.anomalies.keys();
             kinds.eq([AnomalyKind::Assertion.as_str()])
-        });
-        self.failed() && !only_missed_limits
+        })
     }
 
     /// Returns whether the run passed, failed or was skipped.

@@ -72,8 +72,6 @@ pub struct SuiteBudget {
 pub struct SuiteState<'a> {
     /// The number of finished runs.
     pub done: u64,
-    /// The number of failed runs.
-    pub failed: u64,
     /// The runs in progress, in the order in which they started.
     pub active: &'a [ActiveRun],
 }
@@ -367,7 +365,6 @@ impl Scheduler<'_> {
 
             self.watcher.on_progress(&SuiteState {
                 done: self.done,
-                failed: self.failed,
                 active: &active,
             });
         }

@@ -12,12 +12,13 @@ use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_checkers::{Metric, Validity, catalog};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent};
+use swelkie_report::parts::{Cell, Link, Mark, Medium, Table};
 use swelkie_report::summary::baseline::format_mean;
+use swelkie_spec::Key;
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::baseline::{LimitOutcome, TestChanges};
 
 use super::figures::AVAILABILITY;
-use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
 use super::{Results, RunResult, TestResults, group_anomalies};
 use crate::plan::ignored_options;
@@ -52,14 +53,13 @@ enum Shortfall {
 /// Returns the scorecard, with a row for each metric of each test. Returns `None` if it would add
 /// nothing to the verdict, because there is at most one run, without metrics. The terminal leaves out the
 /// limits that refer to a baseline, because its table of changes follows directly.
-pub(super) fn scorecard(results: &Results, shows_relative_limits: bool) -> Option<Table> {
+pub(super) fn scorecard(results: &Results, medium: Medium) -> Option<Table> {
     let shows_expected = results
         .tests
         .iter()
         .any(|test| test.test.expect.validity != Validity::Valid);
 
     let mut rows = Vec::new();
-    let mut failed_rows = Vec::new();
     let mut has_scores = false;
     let mut has_several_values = false;
     let mut has_lower_bound = false;
@@ -67,7 +67,7 @@ pub(super) fn scorecard(results: &Results, shows_relative_limits: bool) -> Optio
         let mut scores = scores(test);
         scores.extend(low_availability(test, &scores));
         has_several_values |= !scores.is_empty() && test.counts().completed() > 1;
-        if shows_relative_limits {
+        if medium == Medium::Page {
             scores.extend(test.changes.iter().flat_map(relative_scores));
         }
         has_scores |= !scores.is_empty();
@@ -84,31 +84,29 @@ pub(super) fn scorecard(results: &Results, shows_relative_limits: bool) -> Optio
         } else {
             String::new()
         };
-        let mut name = short_name(test.test);
-        if test.test.added.is_some() {
-            name += " *";
-        }
         let ignored = ignored_options(&test.test.spec, &test.test.harness.registry);
-        if let Some(remark) = describe_ignored(&ignored) {
-            name += &format!(" ({remark})");
-        }
+        let star = if test.test.added.is_some() { " *" } else { "" };
+        let name = Cell {
+            text: format!("{}{star}", test.test.name),
+            remark: describe_ignored(&ignored),
+            link: test
+                .has_failed()
+                .then(|| Link::Section(test.test.name.clone())),
+            ..Cell::default()
+        };
+
         // Only the first row of a test has these cells.
-        let mut heading = [name, expected, result(test)];
-        for (index, score) in scores.into_iter().enumerate() {
+        let mut heading = [name, expected.into(), result(test)];
+        for score in scores {
             let mut row = Vec::from(std::mem::take(&mut heading));
-            row.extend([score.label, score.measured, score.limit]);
-            let remark = match score.shortfall {
-                Some(Shortfall::NotMet) => "not met",
-                Some(Shortfall::NotMeasured) => "not measured",
-                Some(Shortfall::Undecided) => "undecided",
-                None => "",
-            };
-            row.push(remark.to_owned());
+            row.extend([score.label, score.measured, score.limit].map(Cell::from));
+            row.push(match score.shortfall {
+                Some(Shortfall::NotMet) => Cell::marked("not met", Mark::Failed),
+                Some(Shortfall::NotMeasured) => Cell::marked("not measured", Mark::Undecided),
+                Some(Shortfall::Undecided) => Cell::marked("undecided", Mark::Undecided),
+                None => Cell::default(),
+            });
             rows.push(row);
-            if score.shortfall.is_some() || (index == 0 && test.has_failed()) {
-                // This is the row's index in the table, where a row of titles comes first.
-                failed_rows.push(rows.len());
-            }
         }
     }
     if !has_scores && results.runs().count() <= 1 {
@@ -117,7 +115,6 @@ pub(super) fn scorecard(results: &Results, shows_relative_limits: bool) -> Optio
 
     let titles = ["test", "expected", "result", "metric"];
     let mut table = Table::new(&titles, &["measured", "limit", ""], &rows);
-    table.failed_rows = failed_rows;
     if results.tests.iter().any(|test| test.test.added.is_some()) {
         table.note("*: added to the original challenge, to catch mistakes that it can miss");
     }
@@ -152,33 +149,38 @@ fn lead_with_failure(test: &TestResults, scores: &mut Vec<Score>) {
 }
 
 /// Returns `passed` for a single run, and a text such as `2 passed, 10 FAILED` for several.
-fn result(test: &TestResults) -> String {
-    if test.gap().is_some() {
-        return "INCOMPLETE".to_owned();
-    }
-
+fn result(test: &TestResults) -> Cell {
     let counts = test.counts();
-    if counts.passed == counts.total() {
-        match test.relative_validity() {
-            Validity::Invalid => return "FAILED".to_owned(),
-            Validity::Unknown => return "INCOMPLETE".to_owned(),
-            Validity::Valid => {}
-        }
+    let has_only_passes = counts.passed == counts.total();
+    if has_only_passes && test.has_failed() {
+        return Cell::marked("FAILED", Mark::Failed);
+    }
+    if has_only_passes && (test.gap().is_some() || test.relative_validity() == Validity::Unknown) {
+        return Cell::marked("INCOMPLETE", Mark::Undecided);
     }
 
+    let undecided = test.runs.iter().filter(|run| run.is_undecided()).count() as u64;
     let outcomes = [
         (counts.passed, "passed"),
-        (counts.failed, "FAILED"),
+        (counts.failed - undecided, "FAILED"),
+        (undecided, "UNKNOWN"),
         (counts.skipped, "skipped"),
     ];
-    outcomes
+    let text = outcomes
         .into_iter()
         .filter(|&(count, _)| count > 0)
         .map(|(count, outcome)| match counts.total() {
             1 => outcome.to_owned(),
             _ => format!("{} {outcome}", grouped(count)),
         })
-        .join(", ")
+        .join(", ");
+    Cell::marked(text, test.mark())
+}
+
+/// Returns a remark such as `ignores topology`, or `None` if there are no `ignored` options.
+pub(super) fn describe_ignored(ignored: &[Key]) -> Option<String> {
+    let mut names = ignored.iter().map(|key| key.name());
+    (!ignored.is_empty()).then(|| format!("ignores {}", names.join(", ")))
 }
 
 fn scores(test: &TestResults) -> Vec<Score> {

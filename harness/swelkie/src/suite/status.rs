@@ -68,7 +68,7 @@ pub fn exit_status<'c>(
     most_severe.unwrap_or(ExitStatus::Inconclusive)
 }
 
-fn run_status(run: &RunResult) -> ExitStatus {
+pub(super) fn run_status(run: &RunResult) -> ExitStatus {
     match &run.outcome {
         RunOutcome::Completed(summary) if summary.mismatch.is_none() => ExitStatus::Success,
         RunOutcome::Completed(summary) => match summary.exit_status {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use swelkie_checkers::Validity;
 use swelkie_report::ci;
+use swelkie_report::parts::Medium;
 use swelkie_report::summary::SummaryWriter;
 use swelkie_store::ExitStatus;
 
@@ -467,7 +468,7 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
 
     let runs = run_suite(&tests, &limits(2), &mut ());
     let mut out = SummaryWriter::new(false);
-    let table = scorecard::scorecard(&results(&tests, &runs), false).unwrap();
+    let table = scorecard::scorecard(&results(&tests, &runs), Medium::Terminal).unwrap();
     table.write(&mut out);
     insta::assert_snapshot!(out.into_text());
 }

@@ -15,7 +15,8 @@ use swelkie_lab::experiment::{Experiment, conclusion, html, table};
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
 use swelkie_protocol::text::counted;
-use swelkie_report::page::{Badge, Fact, Page, PageKind};
+use swelkie_report::page::{Badge, Page, PageKind};
+use swelkie_report::parts::Fact;
 use swelkie_report::summary::{SummaryWriter, safe};
 
 use super::ExperimentFlags;

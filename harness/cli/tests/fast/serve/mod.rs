@@ -15,7 +15,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use swelkie::FaultKind;
 use swelkie::RunSpec;
 use swelkie_protocol::Seed;
-use swelkie_report::page::{Badge, Fact, Page, PageKind};
+use swelkie_report::page::{Badge, Page, PageKind};
+use swelkie_report::parts::Fact;
 
 use crate::common::project::Project;
 use crate::common::{OPENER, program, redact, set_signal_action, text, write_script};

@@ -12,6 +12,7 @@ use swelkie_lab::experiment::html::panels::{self, Line, Measurement, Panel, Para
 use swelkie_lab::experiment::html::tradeoff::{self, Tradeoff};
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::{parse_duration, parse_percent, percent};
+use swelkie_report::summary::safe;
 
 use super::choice::beats;
 use super::contender::{Contender, Spread};
@@ -211,7 +212,7 @@ impl Ranking<'_> {
                 x: axis.position(node.test),
                 y: y * scale,
                 bar: [spread.min * scale, spread.max * scale],
-                name: self.label(node),
+                name: safe(&self.label(node).full_text()),
                 standing,
             });
         }
@@ -291,7 +292,7 @@ impl Ranking<'_> {
                 _ => String::new(),
             };
             Some(tradeoff::Contender {
-                name: self.label(node),
+                name: safe(&self.label(node).full_text()),
                 suffix,
                 is_beaten: !can_win(node) || rivals.clone().any(|rival| beats(rival, node, metric)),
                 cost: node.cost()?.mean.as_f64(),

@@ -63,7 +63,10 @@ pub(super) fn leaders<'r, 'a>(
 }
 
 /// Returns the first of `nodes` that has the lowest `cost`.
-fn cheapest<'r, 'a>(nodes: &[&'r Contender<'a>], cost: RankingMetric) -> Option<&'r Contender<'a>> {
+pub(super) fn cheapest<'r, 'a>(
+    nodes: &[&'r Contender<'a>],
+    cost: RankingMetric,
+) -> Option<&'r Contender<'a>> {
     let nodes = nodes.iter().copied();
     nodes.min_by(|a, b| compare_scores(a, b, cost))
 }
@@ -115,8 +118,6 @@ pub(super) struct Choice<'r, 'a> {
     pub reliable: Vec<&'r Contender<'a>>,
     /// Those of them that can win.
     pub eligible: Vec<&'r Contender<'a>>,
-    /// `true` if some contenders cannot win only because they lost a few values.
-    pub prefers_valid: bool,
     /// The metric that is weighed against the messages.
     pub second_metric: RankingMetric,
     /// The eligible contenders that no other beats. It is empty unless they are the answer: the
@@ -126,7 +127,42 @@ pub(super) struct Choice<'r, 'a> {
     pub candidate: Option<&'r Contender<'a>>,
 }
 
+/// The reason why a contender whose runs can be compared is not [eligible](Choice::eligible).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shortfall {
+    FailedLater,
+    RefusedValues,
+    LostValues,
+    FewerOperations,
+    MissedLimit,
+}
+
 impl<'a> Ranking<'a> {
+    /// Returns the reason why `node` cannot win, unless it can, or has failed or lacks a verdict.
+    pub(super) fn shortfall(&self, node: &Contender, choice: &Choice) -> Option<Shortfall> {
+        if !node.outcome.is_comparable() || node.is_among(&choice.eligible) {
+            return None;
+        }
+
+        let rivals = self.contenders.iter();
+        let mut rivals = rivals.filter(|rival| rival.outcome.is_comparable());
+        let is_reliable = node.is_among(&choice.reliable);
+        Some(if self.is_rejected(node) {
+            Shortfall::FailedLater
+        } else if is_reliable && !node.meets_limits {
+            Shortfall::MissedLimit
+        } else if rivals
+            .clone()
+            .any(|rival| node.sample.refuses_more(&rival.sample))
+        {
+            Shortfall::RefusedValues
+        } else if is_reliable || rivals.any(|rival| node.sample.loses_more(&rival.sample)) {
+            Shortfall::LostValues
+        } else {
+            Shortfall::FewerOperations
+        })
+    }
+
     pub(super) fn choice(&self) -> Choice<'_, 'a> {
         // Judge reliability before the limits. Losing values or refusing requests would otherwise
         // be a way to meet a limit, and to win.
@@ -138,9 +174,7 @@ impl<'a> Ranking<'a> {
         // loses values, even if it loses too few to be less reliable.
         let mut valid = eligible.clone();
         valid.retain(|node| node.outcome == ContenderOutcome::Passed);
-        let prefers_valid =
-            (self.has_limits() || self.is_varied) && (1..eligible.len()).contains(&valid.len());
-        if prefers_valid {
+        if (self.has_limits() || self.is_varied) && !valid.is_empty() {
             eligible = valid;
         }
 
@@ -173,7 +207,6 @@ impl<'a> Ranking<'a> {
             candidate,
             reliable,
             eligible,
-            prefers_valid,
             second_metric,
             unbeaten,
         }

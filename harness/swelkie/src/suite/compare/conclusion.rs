@@ -1,24 +1,22 @@
-//! Writes the conclusion that `swelkie compare` prints above its table.
+//! The sentences with which the output of `swelkie compare` begins: the choice, what it achieved,
+//! and what that rests on. The [table](super::table) says why each other contender is ruled out.
 //!
-//! The conclusion says how reliable the most reliable contenders were, which of those was the
-//! cheapest and the fastest, and why the other contenders are ruled out. It names a single winner
-//! by a metric only if the [judge](crate::suite::judge) shows that it beats the other most reliable
-//! contenders by that metric. A contender is one of the programs or built-in nodes being compared.
-//! With `--assert`, the winner is the cheapest of those contenders that met the limits.
-//! Otherwise, a comparison with `--vary` names the settings that no other beats.
-//! A single setting of such a sweep is recommended only once it has been
-//! [confirmed](super::confirmation). With `--all`, the conclusion normally recommends strategies instead.
+//! A contender is one of the programs or built-in nodes being compared. The sentences choose only
+//! among the [eligible](Choice::eligible) ones, and call one of those better than the others only if
+//! the [judge](crate::suite::judge) shows that it is.
 
 use itertools::Itertools as _;
-use swelkie_protocol::text::{counted, list, quantity, three_digits};
+use swelkie_protocol::text::{counted, quantity, three_digits};
 use swelkie_protocol::units::percent;
+use swelkie_store::MESSAGES_PER_OPERATION;
 
-use super::choice::{Choice, compare_scores, leaders};
+use super::choice::{Choice, Shortfall, cheapest, leaders};
 use super::contender::{Contender, ContenderOutcome};
+use super::display::format_run_counts;
 use super::latency::{MAX, MEDIAN};
-use super::table::format_operations;
 use super::{Latency, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
 use crate::suite::Counts;
+use crate::suite::scorecard::{format_limit, label};
 
 /// The maximum number of contenders that a sentence names in one list.
 const MAX_NAMED: usize = 3;
@@ -32,10 +30,6 @@ const SUGGESTED_RUNS: u64 = 10;
 /// The factor by which the conclusion suggests raising the number of runs. Four times as many runs
 /// halve the width of a confidence interval.
 const MORE_RUNS: u64 = 4;
-
-/// Contenders without a clear winner are called close if their figures are within this factor.
-/// Otherwise, it is the number of runs that leaves the winner open.
-const CLOSE_FACTOR: f64 = 1.1;
 
 /// The strategy that the conclusion recommends trying first. The user guide recommends the same
 /// one. It applies to a survey, which is the comparison of all strategies that `--all` asks for.
@@ -70,7 +64,7 @@ impl Ranking<'_> {
             RankingKind::Survey => writer.recommend(&nodes),
             RankingKind::Comparison => None,
         };
-        let sentences = recommendations.unwrap_or_else(|| writer.compare(&nodes));
+        let sentences = recommendations.unwrap_or_else(|| writer.compare());
 
         let more = format!(
             "pass --stress-count {}",
@@ -87,18 +81,6 @@ impl Ranking<'_> {
     }
 }
 
-/// The reason why a contender cannot win.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Shortfall {
-    Failed,
-    Unknown,
-    Skipped,
-    RefusedValues,
-    FewerOperations,
-    MissedLimit,
-    LostValues { is_cheaper: bool },
-}
-
 /// Writes the sentences of a [`Conclusion`].
 struct Writer<'a> {
     ranking: &'a Ranking<'a>,
@@ -109,57 +91,29 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     fn names(&self, nodes: &[&Contender]) -> String {
-        let names: Vec<String> = nodes.iter().map(|node| self.ranking.label(node)).collect();
-        list(&names, MAX_NAMED)
+        self.ranking.names(nodes, MAX_NAMED)
     }
 
-    /// Returns the sentences about a comparison of `nodes`.
-    fn compare(&mut self, nodes: &[&Contender]) -> Vec<String> {
-        let Choice {
-            reliable, eligible, ..
-        } = self.choice;
-        let has_limits = self.ranking.has_limits();
-        let contenders = if self.ranking.rejected_count() > 0 {
-            "remaining contenders"
-        } else if self.choice.prefers_valid {
-            "valid contenders"
-        } else if reliable.len() < nodes.len() {
-            "most reliable contenders"
-        } else {
-            "contenders"
-        };
-
+    /// Returns the sentences about a comparison of chosen contenders.
+    fn compare(&mut self) -> Vec<String> {
+        let ranking = self.ranking;
         let mut sentences = Vec::from_iter(self.explain_no_winner());
-        match eligible[..] {
-            // The best of the rest has not been confirmed, so do not name it.
-            _ if self.ranking.has_given_up() => {}
-            [] if self.ranking.rejected_count() > 0 => {}
-            [] if reliable.is_empty() => {}
-            [] => sentences.push(format!("None of the {contenders} met the limits.")),
-            [only] if !has_limits => {
-                sentences.push(self.describe_achievement(&self.names(&[only]), only));
-            }
-            // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
-            _ if eligible.iter().all(|node| node.reached_all() == Some(0.0)) => {
-                let names = self.names(eligible);
-                sentences.push(format!("{names} {}.", describe_reach(eligible)));
-            }
-            _ if has_limits => sentences.extend(self.name_cheapest(eligible, contenders)),
-            _ if !self.choice.unbeaten.is_empty() => {
-                sentences.extend(self.name_unbeaten(contenders));
-            }
-            _ => {
-                let (subject, among) = match nodes.len() {
-                    count if count > eligible.len() => (self.names(eligible), "Of these, "),
-                    2 => ("Both contenders".to_owned(), ""),
-                    count => (format!("All {count} contenders"), ""),
-                };
-                sentences.push(format!("{subject} {}.", describe_reach(eligible)));
-                sentences.extend(self.name_winners(eligible, among));
-            }
+        // The best of the rest has not been confirmed, so do not name it.
+        if ranking.has_given_up() || self.choice.eligible.is_empty() {
+            return sentences;
         }
-        sentences.extend(self.describe_confirmations());
-        sentences.extend(self.describe_others(nodes));
+
+        sentences.extend(self.choose());
+        for node in ranking
+            .contenders
+            .iter()
+            .filter(|node| ranking.is_winner(node))
+        {
+            let runs = ranking
+                .confirmation(node)
+                .map(|each| each.describe_pass(node));
+            sentences.extend(runs.map(|runs| format!("{} {runs}.", self.names(&[node]))));
+        }
         if self.choice.unbeaten.len() > 1 && self.choice.candidate.is_none() {
             sentences.push(
                 "No further runs have confirmed this. To get one confirmed setting, add a limit \
@@ -167,7 +121,42 @@ impl Writer<'_> {
                     .to_owned(),
             );
         }
+        sentences.extend(self.describe_cheaper_loser());
         sentences
+    }
+
+    /// Returns the choice among the eligible contenders, and what it achieved.
+    fn choose(&mut self) -> Vec<String> {
+        let ranking = self.ranking;
+        let Choice {
+            eligible, unbeaten, ..
+        } = self.choice;
+        let names = self.names(eligible);
+        let is_alone = ranking.contenders.len() == 1;
+        let has_others = eligible.len() < ranking.contenders.len();
+        match eligible[..] {
+            [only] if is_alone => vec![self.describe_achievement(&names, only)],
+            // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
+            _ if eligible.iter().all(|node| node.reached_all() == Some(0.0)) => {
+                vec![format!("{names} {}.", describe_reach(eligible))]
+            }
+            [only] => vec![
+                format!("The choice is {names}, because the others are ruled out."),
+                self.describe_achievement("It", only),
+            ],
+            _ if ranking.has_limits() => self.name_cheapest(),
+            _ if !unbeaten.is_empty() => self.name_unbeaten(),
+            _ => {
+                let (among, subject) = match eligible.len() {
+                    _ if has_others => ("Of the most reliable contenders, ", names),
+                    2 => ("", "Both contenders".to_owned()),
+                    count => ("", format!("All {count} contenders")),
+                };
+                let mut sentences = Vec::from_iter(self.name_leaders(eligible, among));
+                sentences.push(format!("{subject} {}.", describe_reach(eligible)));
+                sentences
+            }
+        }
     }
 
     /// Says why nothing is recommended, although there was a candidate.
@@ -179,6 +168,10 @@ impl Writer<'_> {
                 1 => "the best one failed in further runs".to_owned(),
                 count => format!("the best {count} failed in further runs"),
             },
+            None if self.choice.reliable.is_empty() => "each failed or has no verdict".to_owned(),
+            None if self.choice.eligible.is_empty() => {
+                return Some(format!("None of the {} met the limits.", self.contenders()));
+            }
             None => return None,
             Some(node) if ranking.is_winner(node) => return None,
             Some(node) if node.outcome == ContenderOutcome::LostValues => {
@@ -200,68 +193,64 @@ impl Writer<'_> {
         Some(format!("No {noun} is recommended, because {reason}."))
     }
 
-    /// Returns a sentence for each confirmation that has a result, starting with that of the winner.
-    fn describe_confirmations(&self) -> Vec<String> {
-        let mut sentences = Vec::new();
-        for node in &self.ranking.contenders {
-            let Some(confirmation) = self.ranking.confirmation(node) else {
-                continue;
-            };
-            let name = self.names(&[node]);
-            if let Some(failure) = confirmation.describe_failure() {
-                sentences.push(format!("{name} passed the comparison, but {failure}."));
-            } else if confirmation.has_passed() {
-                sentences.insert(0, format!("{name} {}.", confirmation.describe_pass(node)));
-            }
+    /// Returns the words for the contenders that the limits were applied to.
+    fn contenders(&self) -> &'static str {
+        let mut nodes = self.ranking.contenders.iter();
+        if nodes.all(|node| {
+            node.is_among(&self.choice.eligible)
+                || self.ranking.shortfall(node, self.choice) == Some(Shortfall::MissedLimit)
+        }) {
+            "contenders"
+        } else {
+            "most reliable contenders"
         }
-        sentences
     }
 
-    /// Names the [unbeaten](Choice::unbeaten) contenders, and says what they achieved. `contenders`
-    /// says from which contenders they were chosen.
-    fn name_unbeaten(&mut self, contenders: &str) -> [String; 2] {
+    /// Names the [unbeaten](Choice::unbeaten) contenders, and says what they achieved.
+    fn name_unbeaten(&mut self) -> Vec<String> {
         let ranking = self.ranking;
         let unbeaten = &self.choice.unbeaten;
-        let names: Vec<String> = unbeaten.iter().map(|node| ranking.label(node)).collect();
         let verb = if unbeaten.len() == 1 { "is" } else { "are" };
         let mut claim = format!(
             "{} {verb} unbeaten on messages and {}",
-            list(&names, MAX_UNBEATEN),
+            ranking.names(unbeaten, MAX_UNBEATEN),
             self.choice.second_metric.noun(ranking.latency)
         );
         if self.choice.eligible.len() < ranking.contenders.len() {
-            claim += &format!(" among the {contenders}");
+            claim += " among the most reliable contenders";
         }
-        claim.push('.');
 
-        if let [only] = unbeaten[..] {
-            return [claim, self.describe_achievement("It", only)];
-        }
-        let reach = format!("They {}.", describe_reach(unbeaten));
-        let winners = self.name_winners(unbeaten, "Of these, ");
-        [claim, [reach].into_iter().chain(winners).join(" ")]
+        let achievement = if let [only] = unbeaten[..] {
+            self.describe_achievement("It", only)
+        } else {
+            let reach = format!("They {}.", describe_reach(unbeaten));
+            let leaders = self.name_leaders(unbeaten, "Of these, ");
+            [reach].into_iter().chain(leaders).join(" ")
+        };
+        vec![claim + ".", achievement]
     }
 
-    /// Names the cheapest of the `eligible` nodes, which have met the limits, and describes it.
-    /// `contenders` says from which contenders they were chosen.
-    fn name_cheapest(&mut self, eligible: &[&Contender], contenders: &str) -> [String; 2] {
+    /// Names the cheapest of the eligible contenders, which have met the limits, and describes it.
+    fn name_cheapest(&mut self) -> Vec<String> {
         let metric = self.ranking.cost_metric();
-        let superlative = match metric {
-            RankingMetric::Bytes => "cheapest in bytes",
-            _ => "cheapest",
-        };
-        let leaders = leaders(eligible, metric);
+        let leaders = leaders(&self.choice.eligible, metric);
         let Some((&cheapest, rivals)) = leaders.split_first() else {
-            let names = self.names(eligible);
-            return [
-                format!("Of the {contenders}, only {names} met the limits."),
-                self.describe_achievement("It", eligible[0]),
-            ];
+            return vec![format!(
+                "{} met the limits.",
+                self.names(&self.choice.eligible)
+            )];
         };
 
-        let name = self.names(&[cheapest]);
-        let mut answer =
-            format!("{name} was the {superlative} of the {contenders} that met the limits");
+        let mut answer = format!(
+            "{} was the cheapest{} of the {} that met the limits",
+            self.names(&[cheapest]),
+            if metric == RankingMetric::Bytes {
+                " in bytes"
+            } else {
+                ""
+            },
+            self.contenders()
+        );
         if !rivals.is_empty() {
             self.has_ties = true;
             answer += &format!(
@@ -269,240 +258,112 @@ impl Writer<'_> {
                 self.names(rivals)
             );
         }
-        [answer + ".", self.describe_achievement("It", cheapest)]
+        vec![answer + ".", self.describe_achievement("It", cheapest)]
     }
 
-    /// States what `node` achieved, and what that cost.
+    /// Says which of `nodes` is the cheapest, and which is the best by the second metric. `among`
+    /// precedes the first name. Returns `None` if neither metric has any leaders.
+    fn name_leaders(&mut self, nodes: &[&Contender], among: &str) -> Option<String> {
+        // The metric that the user sorts by comes first.
+        let mut metrics = [RankingMetric::Messages, self.choice.second_metric];
+        metrics.sort_by_key(|&metric| metric != self.ranking.metric);
+
+        let mut claims = Vec::new();
+        let mut ties = Vec::new();
+        let mut previous = None;
+        for metric in metrics {
+            let noun = metric.noun(self.ranking.latency);
+            let verb = if metric.is_latency() {
+                "had the lowest"
+            } else {
+                "sent the fewest"
+            };
+            let leaders = leaders(nodes, metric);
+            let names = self.names(&leaders);
+            match leaders[..] {
+                [] => {}
+                [leader] => {
+                    let subject = match previous.replace(leader) {
+                        None => format!("{among}{names}"),
+                        Some(other) if other.is_among(&leaders) => "It".to_owned(),
+                        Some(_) => names,
+                    };
+                    let figure = format_figure(leader, metric)?;
+                    claims.push(format!("{subject} {verb} {noun} ({figure})."));
+                }
+                _ => ties.push((names, noun)),
+            }
+        }
+
+        for tie in ties.chunk_by(|first, second| first.0 == second.0) {
+            self.has_ties = true;
+            let names = &tie[0].0;
+            let nouns = tie.iter().map(|(_, noun)| noun).join(" or ");
+            claims.push(format!(
+                "The runs do not show which of {names} is best by {nouns}."
+            ));
+        }
+        (!claims.is_empty()).then(|| claims.join(" "))
+    }
+
+    /// States what `node` achieved, and what that cost. If there are limits, it gives their figures,
+    /// because a similar figure would seem to be the one that a limit applies to.
     fn describe_achievement(&self, subject: &str, node: &Contender) -> String {
+        let limits = self.ranking.limits();
+
         let mut costs = Vec::new();
-        if let Some((messages, unit)) = self.messages(node) {
-            let messages = quantity(messages, "message", "messages");
-            costs.push(format!("{messages} per {unit}"));
+        if let Some(cost) = node.cost()
+            && !limits
+                .iter()
+                .any(|each| each.name == MESSAGES_PER_OPERATION)
+        {
+            let messages = quantity(cost.mean.as_f64(), "message", "messages");
+            costs.push(format!("{messages} per {}", node.unit_of_cost()));
         }
         if let Some(latency) = node.measure(RankingMetric::MedianLatency)
             && latency.is_known()
+            && limits.is_empty()
         {
             let latency = RankingMetric::MedianLatency.format(latency.mean);
-            let label = self.ranking.latency.label(MEDIAN);
-            costs.push(format!("a {label} of {latency}"));
-        }
-
-        let mut sentence = format!("{subject} {}", describe_reach(&[node]));
-        if !costs.is_empty() {
-            sentence += &format!(", at {}", costs.join(" and "));
-        }
-        sentence + "."
-    }
-
-    /// Returns the number of messages that `node` sent per value, with the name of that unit. If
-    /// there is no such figure, returns the messages per operation.
-    fn messages(&self, node: &Contender) -> Option<(f64, &'static str)> {
-        let unit = match node.messages_per_value {
-            Some(_) => "value",
-            None => "operation",
-        };
-        Some((node.cost()?.mean.as_f64(), unit))
-    }
-
-    /// Returns a sentence that names the cheapest and the fastest of `nodes`. If it names any
-    /// contender, the sentence starts with the prefix `among`. Returns `None` if neither metric has
-    /// any leaders.
-    fn name_winners(&mut self, nodes: &[&Contender], among: &str) -> Option<String> {
-        // The metric that the user sorts by comes first.
-        let second_metric = self.choice.second_metric;
-        let metrics = if self.ranking.metric == second_metric {
-            [second_metric, RankingMetric::Messages]
-        } else {
-            [RankingMetric::Messages, second_metric]
-        };
-
-        let leaders = metrics.map(|metric| leaders(nodes, metric));
-        self.has_ties |= leaders.iter().any(|leaders| leaders.len() > 1);
-
-        let mut clauses = Vec::new();
-        let mut tied = Vec::new();
-        let mut open = Vec::new();
-        let mut doubts = Vec::new();
-        let mut previous = None;
-        for (metric, leaders) in metrics.into_iter().zip(&leaders) {
-            match leaders[..] {
-                [] => {}
-                [winner] => {
-                    let name = &winner.test.name;
-                    let predicate = self.describe_best(winner, metric)?;
-                    clauses.push(if previous.replace(name) == Some(name) {
-                        predicate
-                    } else {
-                        format!("{} {predicate}", self.names(leaders))
-                    });
-                }
-                _ if !are_close(leaders, metric) => {
-                    if leaders.len() == nodes.len() {
-                        open.push(metric.noun(self.ranking.latency));
-                    } else {
-                        doubts.push(format!(
-                            "there are too few runs to tell which of {} leads in {}",
-                            self.names(leaders),
-                            metric.noun(self.ranking.latency)
-                        ));
-                    }
-                }
-                _ if leaders.len() == nodes.len() => tied.push(metric.noun(self.ranking.latency)),
-                _ => clauses.push(format!(
-                    "{} share the lead in {}",
-                    self.names(leaders),
-                    metric.noun(self.ranking.latency)
-                )),
-            }
-        }
-
-        // Say "all 3" if the sentence also names some of the contenders.
-        let (subject, object) = if nodes.len() == 2 || (clauses.is_empty() && doubts.is_empty()) {
-            ("they".to_owned(), "them".to_owned())
-        } else {
-            (
-                format!("all {}", nodes.len()),
-                format!("all {}", nodes.len()),
-            )
-        };
-        if !tied.is_empty() {
-            let metrics = tied.join(" or ");
-            doubts.push(format!("{subject} are too close to rank by {metrics}"));
-        }
-        if !open.is_empty() {
-            let metrics = open.join(" or ");
-            doubts.push(format!(
-                "there are too few runs to rank {object} by {metrics}"
+            costs.push(format!(
+                "a {} of {latency}",
+                self.ranking.latency.label(MEDIAN)
             ));
         }
 
-        let clauses = clauses.join(", and ");
-        let mut doubts = doubts.join(", and ");
-        match (clauses.is_empty(), doubts.is_empty()) {
-            (true, true) => None,
-            (true, false) => {
-                doubts[..1].make_ascii_uppercase();
-                Some(doubts + ".")
-            }
-            (false, true) => Some(format!("{among}{clauses}.")),
-            (false, false) => Some(format!("{among}{clauses}, but {doubts}.")),
+        let mut text = format!("{subject} {}", describe_reach(&[node]));
+        if !costs.is_empty() {
+            text += &format!(", at {}", costs.join(" and "));
         }
+        if !limits.is_empty() {
+            let mut figures = limits.iter().filter_map(|metric| {
+                let limit = metric.limit?;
+                let worst = limit.format_measured(metric.worst(node.runs)?.value);
+                Some(format!(
+                    "{} {worst} (limit {})",
+                    label(&metric.name),
+                    format_limit(limit)
+                ))
+            });
+            text += &format!(". At worst: {}", figures.join(", "));
+        }
+        text + "."
     }
 
-    /// Says that `node` is the best by `metric`, as the predicate of a sentence.
-    fn describe_best(&self, node: &Contender, metric: RankingMetric) -> Option<String> {
-        let noun = metric.noun(self.ranking.latency);
-        let value = metric.format(node.measure(metric)?.mean);
-        Some(match metric {
-            RankingMetric::Messages => {
-                let (messages, unit) = self.messages(node)?;
-                format!(
-                    "sent the fewest {noun} ({} per {unit})",
-                    three_digits(messages)
-                )
-            }
-            RankingMetric::Bytes => format!("sent the fewest {noun} ({value} per operation)"),
-            RankingMetric::MedianLatency | RankingMetric::MaxLatency | RankingMetric::Lost => {
-                format!("had the lowest {noun} ({value})")
-            }
-        })
-    }
-
-    /// Returns a sentence that says which `nodes` are ruled out and why, or `None` if none are.
-    fn describe_others(&self, nodes: &[&Contender]) -> Option<String> {
-        let mut groups: Vec<(Shortfall, Vec<&Contender>)> = Vec::new();
-        for &node in nodes {
-            let Some(shortfall) = self.find_shortfall(node) else {
-                continue;
-            };
-            match groups.iter_mut().find(|(other, _)| *other == shortfall) {
-                Some((_, members)) => members.push(node),
-                None => groups.push((shortfall, vec![node])),
-            }
-        }
-
-        let mut clauses = groups
-            .iter()
-            .map(|(shortfall, members)| self.describe_shortfall(*shortfall, members));
-        (!groups.is_empty()).then(|| clauses.join("; ") + ".")
-    }
-
-    /// Returns a clause that says that `nodes` have this `shortfall`.
-    fn describe_shortfall(&self, shortfall: Shortfall, nodes: &[&Contender]) -> String {
-        let mut text = self.names(nodes);
-        match shortfall {
-            Shortfall::Failed => text += " failed",
-            Shortfall::Unknown => text += " had a run without a verdict",
-            Shortfall::Skipped => text += " did not finish a run",
-            Shortfall::MissedLimit => text += " did not meet the limits",
-            Shortfall::RefusedValues => text += " acknowledged fewer values",
-            Shortfall::FewerOperations => {
-                text += " had fewer successful operations";
-                let counts = nodes
-                    .iter()
-                    .map(|node| Some(node.successful_operations()?.mean.as_f64()));
-                if let Some(range) = format_range(counts, format_operations) {
-                    text += &format!(" ({range} per run)");
-                }
-            }
-            Shortfall::LostValues { is_cheaper } => {
-                if is_cheaper {
-                    text += " sent fewer messages";
-                    let costs = nodes
-                        .iter()
-                        .map(|node| Some(node.messages_per_value?.mean.as_f64()));
-                    if let Some(range) = format_range(costs, three_digits) {
-                        text += &format!(" ({range} per value)");
-                    }
-                    text += ", but";
-                }
-
-                text += " lost more values";
-                let shares = nodes.iter().map(|node| node.reached_all());
-                if let Some(range) = format_range(shares, percent) {
-                    text += &format!(" ({range} reached all nodes)");
-                }
-            }
-        }
-        text
-    }
-
-    /// Returns the reason why `node` cannot win, if there is one.
-    fn find_shortfall(&self, node: &Contender) -> Option<Shortfall> {
-        match node.outcome {
-            ContenderOutcome::Failed => return Some(Shortfall::Failed),
-            ContenderOutcome::Unknown => return Some(Shortfall::Unknown),
-            ContenderOutcome::Skipped => return Some(Shortfall::Skipped),
-            ContenderOutcome::Passed | ContenderOutcome::LostValues => {}
-        }
-        // A contender that has failed its confirmation has a sentence of its own.
-        if node.is_among(&self.choice.eligible) || self.ranking.is_rejected(node) {
-            return None;
-        }
-
-        if !node.is_among(&self.choice.reliable) {
-            let rivals = self.ranking.contenders.iter();
-            let mut rivals = rivals.filter(|rival| rival.outcome.is_comparable());
-            if rivals
-                .clone()
-                .any(|rival| node.sample.refuses_more(&rival.sample))
-            {
-                return Some(Shortfall::RefusedValues);
-            }
-            if !rivals.any(|rival| node.sample.loses_more(&rival.sample)) {
-                return Some(Shortfall::FewerOperations);
-            }
-        } else if !node.meets_limits {
-            return Some(Shortfall::MissedLimit);
-        }
-
-        let rivals = self.choice.reliable.iter();
-        let cheapest = rivals
-            .filter(|rival| rival.test.name != node.test.name)
-            .min_by(|a, b| compare_scores(a, b, RankingMetric::Messages));
-        let is_cheaper =
-            cheapest.is_some_and(|rival| node.is_lower(rival, RankingMetric::Messages));
-        Some(Shortfall::LostValues { is_cheaper })
+    /// Returns a sentence about the most reliable contender that is cheaper than all eligible ones,
+    /// but has lost values.
+    fn describe_cheaper_loser(&self) -> Option<String> {
+        let rival = cheapest(&self.choice.eligible, RankingMetric::Messages)?;
+        let node = self.ranking.contenders.iter().find(|node| {
+            self.ranking.shortfall(node, self.choice) == Some(Shortfall::LostValues)
+                && node.is_lower(rival, RankingMetric::Messages)
+        })?;
+        Some(format!(
+            "{} sent fewer messages ({}), but lost more values ({} reached all nodes).",
+            self.names(&[node]),
+            format_figure(node, RankingMetric::Messages)?,
+            percent(node.reached_all()?)
+        ))
     }
 
     /// Recommends the [`FIRST_CHOICE`], and the `strategies` that improve on it. Returns `None` if the
@@ -542,11 +403,7 @@ impl Writer<'_> {
             if leaders.len() > 1 {
                 self.has_ties = true;
                 let others = counted(leaders.len() as u64 - 1, "other", "others");
-                figures += &if are_close(&leaders, metric) {
-                    format!("; {others} too close to call")
-                } else {
-                    format!("; too few runs to rule out {others}")
-                };
+                figures += &format!("; the runs do not rule out {others}");
             }
             sentences.push(format!(
                 "If it {problem}, try {}, which tolerates the same ({figures}).",
@@ -569,37 +426,35 @@ impl RankingMetric {
     }
 }
 
-/// Returns `true` if all `nodes` have about the same figure for `metric`.
-fn are_close(nodes: &[&Contender], metric: RankingMetric) -> bool {
-    let figures = nodes.iter().filter_map(|node| node.score(metric)).flatten();
-    let range = figures.minmax().into_option();
-    range.is_none_or(|(lowest, highest)| highest <= CLOSE_FACTOR * lowest)
+/// Formats the mean of `metric` for `node`, such as `3.42 per value` or `295 ms`.
+fn format_figure(node: &Contender, metric: RankingMetric) -> Option<String> {
+    if metric == RankingMetric::Messages {
+        let cost = three_digits(node.cost()?.mean.as_f64());
+        return Some(format!("{cost} per {}", node.unit_of_cost()));
+    }
+    let unit = if metric.is_latency() {
+        ""
+    } else {
+        " per operation"
+    };
+    Some(metric.format(node.measure(metric)?.mean) + unit)
 }
 
-/// Formats the range of `figures`, as in `3 to 5`. Returns `None` if any of them is unknown.
-fn format_range(
-    figures: impl Iterator<Item = Option<f64>>,
-    format: fn(f64) -> String,
-) -> Option<String> {
-    let figures: Vec<f64> = figures.collect::<Option<_>>()?;
-    let (lowest, highest) = figures.into_iter().minmax().into_option()?;
-    Some([lowest, highest].map(format).iter().dedup().join(" to "))
-}
-
-/// Describes the share of the values of `nodes` that reached all nodes, as the predicate of a sentence.
+/// Describes the share of the values of `nodes` that reached all nodes, and the number of runs that
+/// it rests on, as the predicate of a sentence.
 fn describe_reach(nodes: &[&Contender]) -> String {
+    let runs = format_run_counts(nodes.iter().copied());
     let shares: Option<Vec<f64>> = nodes.iter().map(|node| node.reached_all()).collect();
     let range = shares.and_then(|shares| shares.into_iter().minmax().into_option());
     let Some((lowest, highest)) = range else {
         let have_passed = nodes
             .iter()
             .all(|node| node.outcome == ContenderOutcome::Passed);
-        let outcome = if have_passed {
-            "passed"
+        return if have_passed {
+            format!("passed {runs}")
         } else {
-            "ran, but values were lost"
+            format!("completed {runs}, but values were lost")
         };
-        return outcome.to_owned();
     };
 
     // Say "acknowledged value" if the share leaves out some values, as it does for those that a node
@@ -616,11 +471,11 @@ fn describe_reach(nodes: &[&Contender]) -> String {
         "value"
     };
     if lowest == 1.0 {
-        format!("reached all nodes with every {value}")
+        format!("reached all nodes with every {value} in {runs}")
     } else if highest == 0.0 {
-        format!("did not reach all nodes with any {value}")
+        format!("did not reach all nodes with any {value} in {runs}")
     } else {
         let range = [lowest, highest].map(percent).iter().dedup().join(" to ");
-        format!("reached all nodes with {range} of the {value}s")
+        format!("reached all nodes with {range} of the {value}s in {runs}")
     }
 }

@@ -4,12 +4,10 @@
 
 use serde_json::{Value, json};
 use swelkie_protocol::text::{counted, grouped};
-use swelkie_report::summary::safe;
 use swelkie_store::ExitStatus;
 
 use super::Ranking;
 use super::contender::{Contender, ContenderOutcome};
-use crate::suite::table::short_name;
 use crate::suite::{Counts, RunResult, TestCase, exit_status};
 
 /// The number of settings that may fail their confirmation before the search for a winner ends.
@@ -45,23 +43,20 @@ impl Confirmation {
         run.test + 1 == self.tests.len()
     }
 
-    /// Says what has failed, as the predicate of a sentence.
+    /// Says which contender has failed, where and why.
     pub(super) fn describe_failure(&self) -> Option<String> {
         let run = self.failure()?;
         let place = if self.has_fresh_seed(run) {
-            format!("with the fresh seed {}", run.seed)
+            format!("the fresh seed {}", run.seed)
         } else {
-            let test = short_name(&self.tests[run.test]);
-            format!("the test `{test}` with seed {}", run.seed)
+            format!(
+                "the test `{}` with seed {}",
+                self.tests[run.test].name, run.seed
+            )
         };
-        if let Some(refusals) = self.describe_refusals(run) {
-            return Some(format!("{refusals} {place}"));
-        }
-        let reason = run.description().lines().next().unwrap_or_default();
-        Some(format!(
-            "failed {place}: {}",
-            safe(reason.trim_end_matches('.'))
-        ))
+        let first_line = run.description().lines().next().unwrap_or_default();
+        let reason = self.describe_refusals(run).unwrap_or(first_line.to_owned());
+        Some(format!("{}, in {place}: {reason}", self.contender))
     }
 
     /// Says on how many runs the recommendation of `node` rests, as the predicate of a sentence.

@@ -7,7 +7,7 @@ use swelkie_checkers::{AnomalyKind, Metric, Validity};
 use swelkie_protocol::text::counted;
 use swelkie_store::baseline::Trend;
 use swelkie_store::report::Report;
-use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
+use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::RankingMetric;
 use super::latency::{Latency, MAX, MEDIAN};
@@ -122,13 +122,13 @@ impl<'a> Contender<'a> {
 
     /// Returns `true` if this contender has a clearly lower `metric`, however reliable it is.
     pub(super) fn is_lower(&self, other: &Contender, metric: RankingMetric) -> bool {
-        let name = &self.figures[metric as usize].name;
+        let name = self.metric_name(metric);
         judge::is_lower(name, &self.sample, &other.sample)
     }
 
     /// Returns `true` if this contender is better than `other` by `metric`.
     pub(super) fn is_better(&self, other: &Contender, metric: RankingMetric) -> bool {
-        let name = &self.figures[metric as usize].name;
+        let name = self.metric_name(metric);
         let samples = [&other.sample, &self.sample];
         judge::trend(name, Some(Direction::Lower), samples, Occasion::Same) == Trend::Better
     }
@@ -137,6 +137,28 @@ impl<'a> Contender<'a> {
     pub(super) fn cost(&self) -> Option<Spread> {
         self.messages_per_value
             .or(self.measure(RankingMetric::Messages))
+    }
+
+    /// Returns what the [cost](Self::cost) is counted per.
+    pub(super) fn unit_of_cost(&self) -> &'static str {
+        match self.messages_per_value {
+            Some(_) => "value",
+            None => "operation",
+        }
+    }
+
+    /// Returns the first run whose outcome is the contender's, unless all runs have passed. A run
+    /// that has only missed a limit is chosen if there is no worse one.
+    pub(super) fn worst_run(&self) -> Option<&'a RunResult> {
+        self.runs.iter().find(|run| match self.outcome {
+            ContenderOutcome::Passed => run.failed(),
+            outcome => ContenderOutcome::of_run(run) == outcome,
+        })
+    }
+
+    /// Returns the name under which runs have the figure for `metric`.
+    pub(super) fn metric_name(&self, metric: RankingMetric) -> &str {
+        &self.figures[metric as usize].name
     }
 
     /// Returns the spread of the number of operations that succeeded in a run.
@@ -224,13 +246,10 @@ impl ContenderOutcome {
     }
 
     pub(super) fn of_run(run: &RunResult) -> ContenderOutcome {
-        let status = run.summary().map(|summary| summary.exit_status);
         let outcome = match run.status() {
             RunStatus::Skipped => ContenderOutcome::Skipped,
             RunStatus::Passed => ContenderOutcome::Passed,
-            RunStatus::Failed if status == Some(ExitStatus::Inconclusive) => {
-                ContenderOutcome::Unknown
-            }
+            RunStatus::Failed if run.is_undecided() => ContenderOutcome::Unknown,
             RunStatus::Failed => run
                 .report()
                 .map_or(ContenderOutcome::Failed, ContenderOutcome::of_failure),

@@ -4,28 +4,23 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
+use maud::html;
 use swelkie_checkers::{AnomalyKind, Metric, ViolationKind};
-use swelkie_protocol::text::{counted, excerpt, grouped, list, three_digits};
-use swelkie_report::page::{Badge, Fact, Page};
-use swelkie_report::shell;
-use swelkie_report::suite::{ComparisonParts, FailedTest};
-use swelkie_report::summary::{self, BAD, Overview, SummaryWriter, UNDECIDED, safe};
+use swelkie_protocol::text::{counted, grouped, list, three_digits};
+use swelkie_report::page::{self, Badge, Page, PageKind};
+use swelkie_report::parts::{Block, Cell, Fact, Mark, Medium, Section, write_facts};
+use swelkie_report::summary::{self, Overview, SummaryWriter, safe};
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
-use super::conclusion::Conclusion;
 use super::contender::{Contender, ContenderOutcome, reports};
-use super::table::Medium;
-use super::{Ranking, RankingMetric};
+use super::{Confirmation, Ranking, RankingMetric};
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
-use crate::suite::failures::write_skipped;
-use crate::suite::table::{describe_ignored, write_seeds, write_verdict};
-use crate::suite::{Counts, RunResult, group_anomalies, page};
-
-/// The length at which a name is truncated. It is long enough for the name of a strategy with its
-/// parameters.
-const MAX_NAME_LENGTH: usize = 100;
+use crate::suite::failures::{describe_failures, next_command, skipped_sections, verdict_label};
+use crate::suite::scorecard::describe_ignored;
+use crate::suite::terminal::{write_seeds, write_verdict};
+use crate::suite::{Counts, RunResult, group_anomalies};
 
 /// The caveat before the results if runs are missing.
 const INCOMPLETE: &str = "Some runs are missing, so these results may change.";
@@ -50,87 +45,80 @@ impl Ranking<'_> {
             write_verdict(out, &self.results);
             return;
         }
-        // The conclusion holds only for the runs that took place.
         if !self.is_complete() {
-            out.line(&format!(
-                "{}: {INCOMPLETE}",
-                out.paint("INCOMPLETE", UNDECIDED)
-            ));
+            out.line(&format!("{}: {INCOMPLETE}", Badge::Incomplete.paint(out)));
             for problem in self.results.shard_problems {
                 out.wrapped(&format!("  {}", safe(&problem.to_string())), 4);
             }
         }
-        let Conclusion { sentences, advice } = self.conclusion();
-        for sentence in &sentences {
-            out.wrapped(sentence, 2);
+        let conclusion = self.conclusion();
+        for sentence in &conclusion.sentences {
+            out.wrapped(&safe(sentence), 2);
         }
         self.terminal_table().write(out);
 
         out.blank_line();
-        for node in self.guaranteed() {
-            let label = match node.outcome {
-                ContenderOutcome::Failed => out.paint("FAILED", BAD),
-                ContenderOutcome::Unknown => out.paint("UNKNOWN", UNDECIDED),
-                _ => continue,
-            };
-            out.wrapped(&format!("{label}  {}", describe_failure(node)), 2);
-            for line in first_crash(node.runs).unwrap_or_default().lines() {
-                out.wrapped(&format!("  {}", safe(line)), 4);
-            }
+        for section in self.failures(Medium::Terminal) {
+            section.write(out);
         }
-        let example = [
-            ("first failure", ContenderOutcome::Failed),
-            ("no verdict", ContenderOutcome::Unknown),
-            ("first loss", ContenderOutcome::LostValues),
-        ]
-        .into_iter()
-        .find_map(|(label, outcome)| {
-            self.guaranteed().find_map(|node| {
-                let mut runs = node.runs.iter();
-                Some((
-                    label,
-                    node,
-                    runs.find(|run| ContenderOutcome::of_run(run) == outcome)?,
-                ))
-            })
-        });
-        let mut confirmations = self.confirmations().iter();
-        let later_failure = confirmations.find_map(|each| Some((&each.contender, each.failure()?)));
-        if let Some((name, run)) = later_failure {
-            let name = excerpt(name, MAX_NAME_LENGTH);
-            out.fact("failed later", &format!("{name}, {}", run.name()));
-            write_next_command(out, run);
-        }
-        if let Some((label, node, run)) = example {
-            let place = format!("{}, {}", full_name(node), run.name());
-            out.fact(
-                label,
-                &[place]
-                    .into_iter()
-                    .chain(run.describe_refusals())
-                    .join(": "),
-            );
-            write_next_command(out, run);
-        }
-        if let Some(advice) = advice {
-            out.fact("more runs", &advice);
-        }
-        out.fact("conditions", &self.conditions());
+        write_facts(out, &self.examples());
+        write_facts(out, &self.facts(conclusion.advice));
         write_seeds(out, &self.results);
 
         let tests = self.results.tests.iter();
-        write_skipped(
-            out,
-            tests.filter(|results| self.is_guaranteed(results.test)),
-        );
-        summary::warnings(out, &[self.saturated_samples(), self.warnings()].concat());
+        for section in skipped_sections(tests.filter(|each| self.is_guaranteed(each.test))) {
+            out.blank_line();
+            section.write(out);
+        }
+        let warnings = self.warnings();
+        if !warnings.is_empty() {
+            summary::warnings(out, &warnings);
+            out.blank_line();
+        }
     }
 
-    /// Returns the warnings of the contenders that have not crashed. For a contender that has
-    /// crashed, the ranking shows only the crash. Its warnings, which may guess at the cause,
-    /// appear in the summary of the run instead.
-    fn warnings(&self) -> Vec<String> {
-        named_warnings(&self.results.tests, |node| first_crash(node.runs).is_some())
+    /// Returns the page of the ranking, which belongs in a directory of `store`.
+    #[must_use]
+    pub fn page(&self, store: &Path) -> Page {
+        let conclusion = self.conclusion();
+        let mut facts = crate::suite::page::facts(&self.results);
+        facts.extend(self.facts(conclusion.advice));
+        facts.extend(
+            self.command
+                .iter()
+                .map(|command| Fact::command("repeat", command)),
+        );
+
+        let charts = self.charts();
+        let table = self.table(&self.figures(), Medium::Page);
+        let tests = self.results.tests.iter().zip(&self.contenders);
+        let lossy: Vec<_> = tests
+            .filter(|(test, node)| node.outcome.is_comparable() && test.has_failed())
+            .collect();
+        let body = html! {
+            @if !charts.is_empty() {
+                (page::section("charts", "Trade-offs", html! { div.figures { @for chart in charts { (chart) } } }))
+            }
+            @if !table.is_empty() { (page::section("contenders", "Contenders", table.render(Some(store)))) }
+            @for section in self.failures(Medium::Page) { (section.render(store)) }
+            @if !lossy.is_empty() {
+                (page::section("lossy", "Runs that lost values or missed a limit", html! {
+                    ul { @for (test, node) in lossy {
+                        li { (self.label(node).render(Some(store))) ": " (safe(&describe_failures(test))) }
+                    } }
+                }))
+            }
+            @for section in skipped_sections(&self.results.tests) { (section.render(store)) }
+            (page::warnings(&self.warnings()))
+        };
+        Page {
+            kind: PageKind::Comparison,
+            badge: self.badge(),
+            subject: self.results.name.to_owned(),
+            headline: [self.caveats(), conclusion.sentences].concat().join("\n"),
+            facts,
+            body,
+        }
     }
 
     /// Returns the conclusion and the table for a job summary.
@@ -139,86 +127,108 @@ impl Ranking<'_> {
         if self.contenders.is_empty() {
             return Overview::default();
         }
-
-        let mut sentences = self.conclusion().sentences;
-        if !self.is_complete() {
-            sentences.insert(0, INCOMPLETE.to_owned());
-        }
         let mut table = self.table(&self.figures(), Medium::Terminal);
-        for title in &mut table.rows[0] {
-            *title = title.split_whitespace().join(" ");
-        }
         table.note(&format!("conditions: {}", self.conditions()));
-        Overview {
-            sentences,
-            rows: table.rows,
-            text_columns: table.text_columns,
-            notes: table.notes,
-        }
+        table.overview([self.caveats(), self.conclusion().sentences].concat())
     }
 
-    /// Returns the page of the ranking, which belongs in a directory of `store`.
-    #[must_use]
-    pub fn page(&self, store: &Path) -> Page {
-        let table = self.table(&self.figures(), Medium::Page);
-        let mut summary = page::summarize(&self.results, Some(table));
-        let Conclusion { sentences, advice } = self.conclusion();
-        summary.headline = sentences.join("\n");
-        summary.warnings = self.warnings();
-        if !self.is_complete() {
-            summary.headline = format!("{INCOMPLETE}\n{}", summary.headline);
-        }
-        summary.notes.extend(self.saturated_samples());
-        summary
-            .notes
-            .extend(advice.map(|advice| format!("For more runs, {advice}.")));
+    /// Returns the sentences that precede the conclusion, which holds only for the runs that took place.
+    fn caveats(&self) -> Vec<String> {
+        let problems = self.results.shard_problems.iter().map(ToString::to_string);
+        let incomplete = (!self.is_complete()).then(|| INCOMPLETE.to_owned());
+        incomplete.into_iter().chain(problems).collect()
+    }
 
-        // `summarize` lists the contenders with a failed run, in the order of the ranking.
-        let nodes = self.contenders.iter();
-        let nodes = nodes.filter(|node| node.runs.iter().any(RunResult::failed));
-        let mut lossy = Vec::new();
-        for (mut test, node) in std::mem::take(&mut summary.failed).into_iter().zip(nodes) {
-            if let Some(crash) = first_crash(node.runs) {
-                test.description += &format!(". {}", crash.split_whitespace().join(" "));
-            }
-            if node.outcome.is_comparable() {
-                lossy.push(test);
-            } else {
-                summary.failed.push(test);
+    /// Returns a section for each contender that has failed or has no verdict. The terminal leaves
+    /// those that failed later to the [examples](Self::examples).
+    fn failures(&self, medium: Medium) -> Vec<Section<'_>> {
+        let mut sections = Vec::new();
+        for (test, node) in self.results.tests.iter().zip(&self.contenders) {
+            let is_shown = medium == Medium::Page || self.is_guaranteed(node.test);
+            if let Some(run) = node.worst_run()
+                && run.failed()
+                && !node.outcome.is_comparable()
+                && is_shown
+            {
+                let title = match medium {
+                    Medium::Terminal => describe_failure(node),
+                    Medium::Page => format!("{}: {}", node.test.name, describe_failures(test)),
+                };
+                let crash = first_crash(node.runs).map(|text| Block::Text(text.to_owned()));
+                sections.push(Section {
+                    label: verdict_label(run),
+                    title,
+                    blocks: Vec::from_iter(crash),
+                    ..Section::default()
+                });
             }
         }
 
+        for confirmation in self
+            .confirmations()
+            .iter()
+            .filter(|_| medium == Medium::Page)
+        {
+            let link = confirmation.failure().and_then(RunResult::link);
+            sections.extend(confirmation.describe_failure().map(|title| Section {
+                label: Cell::marked("Failed later", Mark::Failed).linked(link),
+                title,
+                ..Section::default()
+            }));
+        }
+        sections
+    }
+
+    /// Returns the facts that lead to the runs that went wrong: those that failed a confirmation, and
+    /// the worst one of the comparison.
+    fn examples(&self) -> Vec<Fact> {
+        let mut facts = Vec::new();
         for confirmation in self.confirmations() {
-            let (Some(run), Some(description)) =
-                (confirmation.failure(), confirmation.describe_failure())
-            else {
-                continue;
-            };
-            summary.failed.push(FailedTest {
-                name: &confirmation.contender,
-                description,
-                added: None,
-                failure_rate: None,
-                runs: vec![page::failed_run(run)],
-                run_count: 1,
-            });
+            if let Some((text, run)) = confirmation.describe_failure().zip(confirmation.failure()) {
+                facts.push(Fact::new("failed later", text));
+                facts.extend((facts.len() == 1).then(|| next_command(run)));
+            }
         }
 
-        let parts = ComparisonParts {
-            badge: self.badge(),
-            charts: self.charts(),
-            lossy,
-        };
-        let mut page = summary.comparison_page(&parts, store);
-        page.facts.push(Fact::new("conditions", self.conditions()));
-        if let Some(command) = &self.command {
-            page.facts.push(Fact::command("repeat", command));
+        let example = [
+            ("first failure", ContenderOutcome::Failed),
+            ("no verdict", ContenderOutcome::Unknown),
+            ("first loss", ContenderOutcome::LostValues),
+        ]
+        .into_iter()
+        .find_map(|(label, outcome)| {
+            let node = self.guaranteed().find(|node| node.outcome == outcome)?;
+            Some((label, node, node.worst_run()?))
+        });
+        if let Some((label, node, run)) = example {
+            let mut text = format!("{}, {}", node.test.name, run.name());
+            if let Some(refusals) = run.describe_refusals() {
+                text += &format!(": {refusals}");
+            } else if run.directory().is_none() {
+                // There is no stored run that could give the details.
+                text += &format!(": {}", run.description());
+            }
+            facts.extend([Fact::new(label, text), next_command(run)]);
         }
-        page
+        facts
     }
 
-    /// Returns the badge of the page, or `None` unless a contender failed or the results are
-    /// incomplete. Lost values and missed limits do not count as failures here.
+    fn facts(&self, advice: Option<String>) -> Vec<Fact> {
+        let advice = advice.map(|advice| Fact::new("more runs", advice));
+        let conditions = Fact::new("conditions", self.conditions());
+        advice.into_iter().chain([conditions]).collect()
+    }
+
+    /// Returns the warnings of the contenders that have not crashed. For a contender that has
+    /// crashed, the ranking shows only the crash. Its warnings, which may guess at the cause,
+    /// appear in the summary of the run instead.
+    fn warnings(&self) -> Vec<String> {
+        let named = named_warnings(&self.results.tests, |node| first_crash(node.runs).is_some());
+        [self.saturated_samples(), named].concat()
+    }
+
+    /// Returns the badge of the page, or `None` unless a contender failed, none qualifies, or the
+    /// results are incomplete. Lost values and missed limits do not count as failures here.
     fn badge(&self) -> Option<Badge> {
         let mut outcomes = self.guaranteed().map(|node| node.outcome);
         if outcomes.any(|outcome| outcome == ContenderOutcome::Failed) {
@@ -230,7 +240,10 @@ impl Ranking<'_> {
             ExitStatus::Success | ExitStatus::Failure
         );
         let is_comparable = self.guaranteed().all(|node| node.outcome.is_comparable());
-        (!(self.is_complete() && is_decided && is_comparable)).then_some(Badge::Incomplete)
+        if !(self.is_complete() && is_decided && is_comparable) {
+            return Some(Badge::Incomplete);
+        }
+        (self.has_given_up() || self.choice().eligible.is_empty()).then_some(Badge::Failed)
     }
 
     /// Returns `true` if the workload spreads values, so that a cost is given per value.
@@ -259,7 +272,7 @@ impl Ranking<'_> {
 
         let mut parts = vec![counted(spec.nodes().len() as u64, "node", "nodes")];
         if let Some(topology) = spec.topology() {
-            let mut part = format!("{} topology", safe(&topology.to_string()));
+            let mut part = format!("{} topology", topology);
             let ignoring = nodes.iter().filter(|node| node.left_topology).count();
             if !self.marks_topology && ignoring > 0 {
                 part += &format!(" (ignored by {ignoring} of the contenders)");
@@ -269,7 +282,7 @@ impl Ranking<'_> {
         // Take the network from a run, because a schedule can override the options.
         if let Some(report) = nodes.iter().flat_map(|node| reports(node.runs)).next() {
             parts.push(format!("{} latency", report.spec.latency()));
-            parts.extend(report.run.link_conditions.iter().map(|text| safe(text)));
+            parts.extend(report.run.link_conditions.iter().cloned());
         }
         parts.extend(spec.nemesis().iter().map(|kind| kind.name().to_owned()));
         if spec.is_set(Key::Faults) {
@@ -278,11 +291,7 @@ impl Ranking<'_> {
 
         let values = nodes.iter().map(|node| node.sample.acknowledged.successes);
         let values: Vec<u64> = values.collect();
-        let runs: Vec<u64> = nodes
-            .iter()
-            .map(|node| Counts::from_runs(node.runs).completed())
-            .collect();
-        let mut amount = format!("{} per contender", format_counts(&runs, "run", "runs"));
+        let mut amount = format!("{} per contender", format_run_counts(nodes));
         if values.iter().any(|&count| count > 0) {
             let total = format_counts(&values, "value", "values");
             amount += &format!(" ({total} in total)");
@@ -301,15 +310,21 @@ impl Ranking<'_> {
                 .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
                 .collect();
             if let Some(text) = texts.unwrap_or_default().first() {
-                lines.push(format!("{}: {text}", full_name(node)));
+                lines.push(format!("{}: {text}", node.test.name));
             }
         }
         lines
     }
 
-    /// Returns the name of `node`, followed by the ways in which its conditions differ from those
-    /// that the user named for all nodes.
-    pub(super) fn label(&self, node: &Contender) -> String {
+    /// Lists at most `limit` of `nodes` by their [labels](Self::label).
+    pub(super) fn names(&self, nodes: &[&Contender], limit: usize) -> String {
+        let names = nodes.iter().map(|node| self.label(node).full_text());
+        list(&names.collect::<Vec<String>>(), limit)
+    }
+
+    /// Returns the name of `node`, with a link to a run that went wrong. Its remark has the ways in
+    /// which its conditions differ from those that the user named for all nodes.
+    pub(super) fn label(&self, node: &Contender) -> Cell {
         let is_marked = node.left_topology && self.marks_topology;
         let mut ignored = Vec::from_iter(is_marked.then_some(Key::Topology));
 
@@ -325,17 +340,22 @@ impl Ranking<'_> {
         ignored.extend(declared.into_iter().filter(|&key| key != Key::Topology));
         remarks.extend(describe_ignored(&ignored));
 
-        let name = full_name(node);
-        if remarks.is_empty() {
-            name
-        } else {
-            format!("{name} ({})", remarks.join("; "))
+        let later_failure = self.confirmation(node).and_then(Confirmation::failure);
+        Cell {
+            text: test.name.clone(),
+            remark: (!remarks.is_empty()).then(|| remarks.join("; ")),
+            link: later_failure.or(node.worst_run()).and_then(RunResult::link),
+            ..Cell::default()
         }
     }
 }
 
-fn full_name(node: &Contender) -> String {
-    excerpt(&node.test.name, MAX_NAME_LENGTH)
+/// Formats the number of runs that each of `nodes` has completed.
+pub(super) fn format_run_counts<'r>(nodes: impl IntoIterator<Item = &'r Contender<'r>>) -> String {
+    let counts = nodes
+        .into_iter()
+        .map(|node| Counts::from_runs(node.runs).completed());
+    format_counts(&counts.collect::<Vec<u64>>(), "run", "runs")
 }
 
 /// Formats the range of `counts`, such as `1 run` or `98 to 103 values`.
@@ -357,10 +377,10 @@ fn describe_failure(node: &Contender) -> String {
     let kinds: Vec<&str> = groups.iter().map(|group| group.kind.as_str()).collect();
     format!(
         "{} in {} of {}: {}",
-        full_name(node),
+        node.test.name,
         grouped(worst.count() as u64),
         counted(Counts::from_runs(node.runs).completed(), "run", "runs"),
-        safe(&list(&kinds, MAX_NAMED))
+        list(&kinds, MAX_NAMED)
     )
 }
 
@@ -370,17 +390,4 @@ fn first_crash(runs: &[RunResult]) -> Option<&str> {
     let mut anomalies = reports(runs).flat_map(|report| &report.anomalies);
     let crashed = AnomalyKind::Violation(ViolationKind::Crashed);
     Some(&anomalies.find(|anomaly| anomaly.kind == crashed)?.text)
-}
-
-/// Writes the command that explains what went wrong in `run`.
-fn write_next_command(out: &mut SummaryWriter, run: &RunResult) {
-    if let Some(report) = run.report()
-        && let Some(directory) = &report.run.directory
-    {
-        let show = shell::for_run(&report.run, "show", directory);
-        out.fact_unwrapped("details", &safe(&show));
-    } else {
-        out.fact("", &safe(run.description()));
-        out.fact_unwrapped("reproduce", &safe(&run.command));
-    }
 }

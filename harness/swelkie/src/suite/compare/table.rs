@@ -2,17 +2,20 @@
 //! a built-in node, and the code calls it `node`.
 
 use itertools::Itertools as _;
+use swelkie_checkers::Validity;
 use swelkie_protocol::Priority;
-use swelkie_protocol::text::{grouped, list, table, three_digits};
+use swelkie_protocol::text::{grouped, table, three_digits};
 use swelkie_protocol::units::percent;
-use swelkie_store::MESSAGES_PER_OPERATION;
+use swelkie_report::parts::{Cell, Mark, Medium, Table};
+use textwrap::core::Word;
+use textwrap::{Options, WordSeparator};
 
+use super::choice::{Choice, Shortfall, cheapest};
 use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
 use super::latency::{Latency, MAX, MEDIAN};
 use super::{Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
 use crate::suite::scorecard::{format_limit, label};
-use crate::suite::table::Table;
 use crate::suite::worst::{TrackedMetric, tracked_metrics};
 use crate::suite::{Counts, TestCase};
 
@@ -23,14 +26,9 @@ const MAX_WIDTH: usize = 100;
 /// columns are left out.
 const MIN_NAME_WIDTH: usize = 20;
 
-/// The place where a table is shown.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Medium {
-    /// Shows only the mean of the runs.
-    Terminal,
-    /// Also shows the range of the runs, in a second line of the cell.
-    Page,
-}
+/// The widths at which a terminal wraps the titles of latencies, and those of limits.
+const TITLE_WIDTH: usize = 12;
+const LIMIT_TITLE_WIDTH: usize = 14;
 
 /// A column of numbers.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,26 +75,34 @@ impl Figure {
     /// Returns the title of the column, in two lines. That of one of the `limits` has more.
     fn title(self, latency: Latency, limits: &[TrackedMetric]) -> String {
         let title = match self {
-            Figure::Limit(index) => return limit_title(&limits[index]),
+            Figure::Limit(index) => {
+                let TrackedMetric { name, limit } = &limits[index];
+                let name = wrap_title(&label(name), LIMIT_TITLE_WIDTH);
+                return [name].into_iter().chain(limit.map(format_limit)).join("\n");
+            }
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
             Figure::MessagesPerValue => "messages\nper value",
             Figure::Metric(RankingMetric::MedianLatency) => {
-                return two_lines(&latency.label(MEDIAN));
+                return wrap_title(&latency.label(MEDIAN), TITLE_WIDTH);
             }
-            Figure::Metric(RankingMetric::MaxLatency) => return two_lines(&latency.label(MAX)),
+            Figure::Metric(RankingMetric::MaxLatency) => {
+                return wrap_title(&latency.label(MAX), TITLE_WIDTH);
+            }
             Figure::Priority(Priority::Urgent) => "median,\nurgent",
             Figure::Priority(Priority::Normal) => "median,\nnormal",
             Figure::Priority(Priority::Bulk) => "median,\nbulk",
             Figure::Metric(RankingMetric::Bytes) => "bytes\nper op",
             Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
             Figure::Successes => "ok\nops",
-            Figure::OperationLatency => return two_lines(&Latency::TimeToReply.label(MEDIAN)),
+            Figure::OperationLatency => {
+                return wrap_title(&Latency::TimeToReply.label(MEDIAN), TITLE_WIDTH);
+            }
         };
         title.to_owned()
     }
 
     /// Returns the cell of `node`, or `None` if nothing was measured.
-    fn cell(self, node: &Contender, medium: Medium, latency: Latency) -> Option<String> {
+    fn cell(self, node: &Contender, latency: Latency) -> Option<Cell> {
         let (metric, spread) = match self {
             Figure::Metric(metric) => (metric, node.measure(metric)?),
             Figure::Priority(priority) => {
@@ -104,12 +110,12 @@ impl Figure {
                 (RankingMetric::MedianLatency, spread)
             }
             Figure::MessagesPerValue => (RankingMetric::Messages, node.messages_per_value?),
-            Figure::Reach => return format_reach(node, medium),
+            Figure::Reach => return format_reach(node),
             Figure::Limit(index) => return format_worst(node, index),
             Figure::Successes => {
                 let Spread { mean, min, max } = node.successful_operations()?;
                 let range = [min, max].map(format_operations);
-                return Some(with_range(format_operations(mean.as_f64()), range, medium));
+                return Some(with_range(format_operations(mean.as_f64()), range));
             }
             // The column of the median latency already shows this figure.
             Figure::OperationLatency if latency == Latency::TimeToReply => return None,
@@ -122,18 +128,29 @@ impl Figure {
         let mean = metric.format(spread.mean);
         if spread.exact().is_some() {
             let range = [spread.min, spread.max].map(three_digits);
-            Some(with_range(mean, range, medium))
+            Some(with_range(mean, range))
         } else {
-            spread.is_known().then_some(mean)
+            spread.is_known().then(|| mean.into())
         }
     }
 }
 
 impl Ranking<'_> {
-    /// Returns all columns of numbers, in their order.
+    /// Returns all columns of numbers, in their order. A figure that has a limit appears only under it.
     pub(super) fn figures(&self) -> Vec<Figure> {
-        let limits = (0..self.limits().len()).map(Figure::Limit);
-        Figure::ALL.into_iter().chain(limits).collect()
+        let limits = self.limits();
+        let has_limit = |figure: &Figure| {
+            let name = match (figure, self.contenders.first()) {
+                (Figure::Metric(metric), Some(node)) => node.metric_name(*metric),
+                (Figure::OperationLatency, _) => &Latency::TimeToReply.metric_name("", MEDIAN),
+                _ => return false,
+            };
+            limits.iter().any(|limit| limit.name == name)
+        };
+        let unlimited = Figure::ALL.into_iter().filter(|figure| !has_limit(figure));
+        unlimited
+            .chain((0..limits.len()).map(Figure::Limit))
+            .collect()
     }
 
     /// Returns the metric of each limit. All contenders have the same limits.
@@ -150,12 +167,13 @@ impl Ranking<'_> {
         let mut figures = self.figures();
 
         // The columns about operations go first if they do not tell the contenders apart.
-        let operations = [Figure::OperationLatency, Figure::Successes];
+        let mut operations = vec![Figure::OperationLatency, Figure::Successes];
+        operations.retain(|figure| figures.contains(figure));
         let (mut expendable, telling): (Vec<Figure>, Vec<Figure>) =
             operations.into_iter().partition(|figure| {
                 let nodes = self.contenders.iter();
                 nodes
-                    .map(|node| figure.cell(node, Medium::Terminal, self.latency))
+                    .map(|node| Some(figure.cell(node, self.latency)?.text))
                     .all_equal()
             });
         let uniform = expendable.clone();
@@ -167,13 +185,6 @@ impl Ranking<'_> {
             // A survey can also do without these columns. Its recommendations use the messages per
             // operation, and its `tolerates` column says which strategies may miss nodes.
             expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
-        }
-        if self
-            .limits()
-            .iter()
-            .any(|limit| limit.name == MESSAGES_PER_OPERATION)
-        {
-            expendable.insert(uniform.len(), Figure::Metric(RankingMetric::Messages));
         }
         expendable.extend(telling);
         expendable.push(Figure::Metric(RankingMetric::MedianLatency));
@@ -191,7 +202,7 @@ impl Ranking<'_> {
 
         let mut table = self.table(&figures, Medium::Terminal);
         for dropped in expendable {
-            let mut widths = table::widths(&table.rows);
+            let mut widths = table.widths();
             // Drop the uniform columns and the column of bytes rather than wrap a long name. For
             // any other column, try wrapping the names first.
             if !uniform.contains(&dropped) && dropped != Figure::Metric(RankingMetric::Bytes) {
@@ -206,9 +217,9 @@ impl Ranking<'_> {
 
         let mut shared = Vec::new();
         for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
-            let cell = figure.cell(&self.contenders[0], Medium::Terminal, self.latency);
+            let cell = figure.cell(&self.contenders[0], self.latency);
             let title = figure.title(self.latency, &[]).replace('\n', " ");
-            shared.extend(cell.map(|cell| format!("{title} {cell}")));
+            shared.extend(cell.map(|cell| format!("{title} {}", cell.text)));
         }
         if !shared.is_empty() {
             table.note(&format!(
@@ -217,12 +228,9 @@ impl Ranking<'_> {
             ));
         }
 
-        let widths = table::widths(&table.rows);
+        let widths = table.widths();
         let others = table::total_width(&widths) - widths[0];
-        let name_width = MAX_WIDTH.saturating_sub(others).max(MIN_NAME_WIDTH);
-        for row in &mut table.rows[1..] {
-            row[0] = wrap_name(&row[0], name_width);
-        }
+        table.name_width = MAX_WIDTH.saturating_sub(others).max(MIN_NAME_WIDTH);
         table
     }
 
@@ -236,41 +244,27 @@ impl Ranking<'_> {
             .filter(|figure| {
                 nodes
                     .iter()
-                    .any(|node| figure.cell(node, medium, self.latency).is_some())
+                    .any(|node| figure.cell(node, self.latency).is_some())
             })
             .collect();
 
-        let unbeaten = self.choice().unbeaten;
+        let choice = self.choice();
         let mut rows = Vec::new();
         for node in nodes {
             let mut row = vec![self.label(node)];
             match self.kind {
-                RankingKind::Comparison if self.is_winner(node) => row.push("winner".to_owned()),
-                RankingKind::Comparison if self.is_rejected(node) => {
-                    row.push("failed later".to_owned());
-                }
-                // A single unbeaten contender is already plain from the conclusion.
-                RankingKind::Comparison if node.is_among(&unbeaten) && unbeaten.len() > 1 => {
-                    row.push("unbeaten".to_owned());
-                }
-                RankingKind::Comparison => row.push(result(node).to_owned()),
-                RankingKind::Survey => {
-                    row.extend([use_case(node), tolerance(node)].map(str::to_owned));
-                }
+                RankingKind::Comparison => row.push(self.result(node, &choice)),
+                RankingKind::Survey => row.extend([use_case(node).into(), tolerance(node)]),
             }
             for figure in &figures {
-                row.push(
-                    figure
-                        .cell(node, medium, self.latency)
-                        .unwrap_or_else(|| "–".to_owned()),
-                );
+                row.push(figure.cell(node, self.latency).unwrap_or("–".into()));
             }
             rows.push(row);
         }
 
         let labels: &[&str] = match self.kind {
-            RankingKind::Comparison => &["\ncontender", "\nresult"],
-            RankingKind::Survey => &["\ncontender", "\ngood for", "\ntolerates"],
+            RankingKind::Comparison => &["contender", "result"],
+            RankingKind::Survey => &["contender", "good for", "tolerates"],
         };
         let limits = self.limits();
         let titles: Vec<String> = figures
@@ -279,21 +273,36 @@ impl Ranking<'_> {
             .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(labels, &titles, &rows);
-
-        // Align the titles at the bottom.
-        let heights = table.rows[0].iter().map(|title| title.lines().count());
-        let height = heights.max().unwrap_or_default();
-        for title in &mut table.rows[0] {
-            title.insert_str(0, &"\n".repeat(height - title.lines().count()));
-        }
-
-        // Add 1 to each index, because the table has the titles in its first row.
-        let failed = nodes
-            .iter()
-            .positions(|node| node.outcome == ContenderOutcome::Failed || self.is_rejected(node));
-        table.failed_rows = failed.map(|index| index + 1).collect();
         self.explain_figures(&mut table, &figures, medium);
         table
+    }
+
+    /// Returns the cell that says whether `node` has won, or why it has not. If all cells are empty,
+    /// the table has no such column.
+    fn result(&self, node: &Contender, choice: &Choice) -> Cell {
+        let cost = self.cost_metric();
+        let costs_more = || {
+            let best = cheapest(&choice.eligible, cost);
+            self.has_limits() && best.is_some_and(|best| best.is_better(node, cost))
+        };
+        let (text, mark) = match (node.outcome, self.shortfall(node, choice)) {
+            (ContenderOutcome::Unknown, _) => ("UNKNOWN", Mark::Undecided),
+            (ContenderOutcome::Failed, _) => ("FAILED", Mark::Failed),
+            (ContenderOutcome::Skipped, _) => ("skipped", Mark::Undecided),
+            (_, Some(Shortfall::FailedLater)) => ("failed later", Mark::Failed),
+            (_, Some(Shortfall::RefusedValues)) => ("refused values", Mark::Missed),
+            (_, Some(Shortfall::LostValues)) => ("lost values", Mark::Missed),
+            (_, Some(Shortfall::FewerOperations)) => ("served less", Mark::Missed),
+            (_, Some(Shortfall::MissedLimit)) => ("missed limit", Mark::Missed),
+            _ if self.is_winner(node) => ("winner", Mark::Winner),
+            // A single unbeaten contender is already plain from the conclusion.
+            _ if node.is_among(&choice.unbeaten) && choice.unbeaten.len() > 1 => {
+                ("unbeaten", Mark::Winner)
+            }
+            _ if costs_more() => ("costs more", Mark::Plain),
+            _ => ("", Mark::Plain),
+        };
+        Cell::marked(text, mark)
     }
 
     /// Adds the notes that explain the columns with these `figures` to `table`.
@@ -360,8 +369,8 @@ impl Ranking<'_> {
                 .chain(median)
                 .any(|spread| spread.exact().is_none())
         });
-        let names: Vec<String> = inexact.map(|node| self.label(node)).collect();
-        if names.is_empty() {
+        let inexact: Vec<&Contender> = inexact.collect();
+        if inexact.is_empty() {
             return;
         }
 
@@ -371,58 +380,19 @@ impl Ranking<'_> {
             }
             Latency::TimeToReply => "requests timed out; raise --rpc-timeout",
         };
-        let names = list(&names, MAX_NAMED);
+        let names = self.names(&inexact, MAX_NAMED);
         table.note(&format!("no exact latencies for {names}, because {reason}"));
     }
 }
 
-/// Returns the title of the column of a limit, such as `max stable latency < 600 ms`, in lines.
-fn limit_title(metric: &TrackedMetric) -> String {
-    const WIDTH: usize = 14;
-
-    let mut lines = vec![String::new()];
-    for piece in label(&metric.name).split_inclusive([' ', '.']) {
-        match lines.last_mut() {
-            Some(line) if line.is_empty() || line.len() + piece.trim_end().len() <= WIDTH => {
-                line.push_str(piece);
-            }
-            _ => lines.push(piece.to_owned()),
-        }
-    }
-    lines.extend(metric.limit.map(format_limit));
-    lines.iter().map(|line| line.trim_end()).join("\n")
-}
-
-/// Breaks `title` after its second word.
-fn two_lines(title: &str) -> String {
-    match title.match_indices(' ').nth(1) {
-        Some((index, _)) => format!("{}\n{}", &title[..index], &title[index + 1..]),
-        None => format!("\n{title}"),
-    }
-}
-
-/// Breaks `name` into lines of at most `width` characters, preferably between parameters or words.
-/// The lines after the first are indented, so that they do not look like other contenders.
-fn wrap_name(name: &str, width: usize) -> String {
-    const INDENT: &str = "  ";
-
-    let mut lines = Vec::new();
-    let mut line = String::new();
-    // A remark in parentheses is one piece.
-    let (spec, remark) = name.split_at(name.rfind(" (").unwrap_or(name.len()));
-    for piece in spec.split_inclusive([',', ':', '/', ' ']).chain([remark]) {
-        for (index, character) in piece.chars().enumerate() {
-            let needed = if index == 0 { piece.chars().count() } else { 1 };
-            if line.chars().count() + needed > width && !line.trim().is_empty() {
-                lines.push(std::mem::replace(&mut line, INDENT.to_owned()));
-            }
-            if character != ' ' || line != INDENT {
-                line.push(character);
-            }
-        }
-    }
-    lines.push(line);
-    lines.join("\n")
+/// Breaks `title` into lines, at spaces and after the dots in the name of a metric.
+fn wrap_title(title: &str, width: usize) -> String {
+    let words =
+        WordSeparator::Custom(|line| Box::new(line.split_inclusive([' ', '.']).map(Word::from)));
+    textwrap::fill(
+        title,
+        Options::new(width).word_separator(words).break_words(false),
+    )
 }
 
 /// Returns the metric of each limit of `test`.
@@ -433,50 +403,39 @@ fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
 }
 
 /// Formats the worst value that `node` had for the limit at `index`, if any run measured it.
-fn format_worst(node: &Contender, index: usize) -> Option<String> {
+fn format_worst(node: &Contender, index: usize) -> Option<Cell> {
     let metric = limited_metrics(node.test).into_iter().nth(index)?;
     let worst = metric.worst(node.runs)?;
-    Some(metric.limit?.format_measured(worst.value))
+    let limit = metric.limit?;
+    let mark = match limit.judge(worst.value) {
+        Validity::Valid => Mark::Plain,
+        Validity::Unknown => Mark::Undecided,
+        Validity::Invalid => Mark::Missed,
+    };
+    Some(Cell::marked(limit.format_measured(worst.value), mark))
 }
 
 /// Formats a number of operations. The mean of several runs need not be whole.
-pub(super) fn format_operations(count: f64) -> String {
+fn format_operations(count: f64) -> String {
     grouped(count.round() as u64)
 }
 
 /// Formats the share of the values that reached all nodes. A page also has its range over the runs.
-fn format_reach(node: &Contender, medium: Medium) -> Option<String> {
+fn format_reach(node: &Contender) -> Option<Cell> {
     // Show no share for a contender that failed. The share leaves out crashed nodes, so it would
     // look too good.
     if node.outcome == ContenderOutcome::Failed {
         return None;
     }
     let Spread { mean, min, max } = node.reach()?;
-    Some(with_range(
-        percent(mean.as_f64()),
-        [min, max].map(percent),
-        medium,
-    ))
+    Some(with_range(percent(mean.as_f64()), [min, max].map(percent)))
 }
 
-/// On a page, adds a second line to `figure` with its range over the runs. Adds nothing if `min`
-/// and `max` are the same text.
-fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String {
-    if medium == Medium::Page && min != max {
-        format!("{figure}\n{min} to {max}")
-    } else {
-        figure
-    }
-}
-
-/// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
-fn result(node: &Contender) -> &'static str {
-    match node.outcome {
-        ContenderOutcome::Passed | ContenderOutcome::LostValues if node.meets_limits => "",
-        ContenderOutcome::Passed | ContenderOutcome::LostValues => "missed limit",
-        ContenderOutcome::Unknown => "UNKNOWN",
-        ContenderOutcome::Failed => "FAILED",
-        ContenderOutcome::Skipped => "skipped",
+/// Returns the cell of `figure`, with its range over the runs unless both ends are the same text.
+fn with_range(figure: String, [min, max]: [String; 2]) -> Cell {
+    Cell {
+        range: (min != max).then(|| format!("{min} to {max}")),
+        ..figure.into()
     }
 }
 
@@ -485,42 +444,18 @@ fn use_case(node: &Contender) -> &'static str {
     use_case.unwrap_or_default()
 }
 
-fn tolerance(node: &Contender) -> &'static str {
+fn tolerance(node: &Contender) -> Cell {
     match Tolerance::from_test(node.test) {
-        _ if node.outcome == ContenderOutcome::Failed => "FAILED",
-        _ if !node.meets_limits => "missed limit",
-        Tolerance::Probabilistic => "may miss nodes",
-        _ if node.outcome == ContenderOutcome::LostValues => "lost values",
-        Tolerance::Unknown => "?",
-        Tolerance::LossAndKills => "loss and kills",
-        Tolerance::Kills => "kills",
-        Tolerance::Loss => "loss",
-        Tolerance::FaultFree => "no faults",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_name_is_wrapped_between_its_parts() {
-        for (name, wrapped) in [
-            ("flood", "flood"),
-            (
-                "sample:fanout=7,among=neighbors",
-                "sample:fanout=7,\n  among=neighbors",
-            ),
-            (
-                "./my-node 3 (ignores topology)",
-                "./my-node 3\n  (ignores topology)",
-            ),
-            (
-                "abcdefghijklmnopqrstuvwxyz",
-                "abcdefghijklmnopqrst\n  uvwxyz",
-            ),
-        ] {
-            assert_eq!(wrap_name(name, 20), wrapped);
+        _ if node.outcome == ContenderOutcome::Failed => Cell::marked("FAILED", Mark::Failed),
+        _ if !node.meets_limits => Cell::marked("missed limit", Mark::Missed),
+        Tolerance::Probabilistic => "may miss nodes".into(),
+        _ if node.outcome == ContenderOutcome::LostValues => {
+            Cell::marked("lost values", Mark::Missed)
         }
+        Tolerance::Unknown => "?".into(),
+        Tolerance::LossAndKills => "loss and kills".into(),
+        Tolerance::Kills => "kills".into(),
+        Tolerance::Loss => "loss".into(),
+        Tolerance::FaultFree => "no faults".into(),
     }
 }
