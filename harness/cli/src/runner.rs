@@ -353,14 +353,12 @@ impl<'a> Runner<'a> {
         json: impl FnOnce() -> Value,
         write: impl FnOnce(&mut SummaryWriter),
     ) -> Result<()> {
-        if self.arguments.json {
-            print(&ci::escape_json_for_log(&format!("{:#}\n", json())))?;
+        let text = if self.arguments.json {
+            ci::escape_json_for_log(&format!("{:#}\n", json()))
         } else {
-            let mut out = terminal::summary_writer(terminal::color_on_stdout());
-            write(&mut out);
-            print(&out.into_text())?;
-        }
-        Ok(())
+            format_output(terminal::color_on_stdout(), write)
+        };
+        Ok(print(&text)?)
     }
 
     /// Writes `results` as JUnit, prints them as JSON or with `write`, and saves their page in
@@ -378,26 +376,20 @@ impl<'a> Runner<'a> {
         let slot = page_store.and_then(|store| PageSlot::create(results, store));
         let page = slot.as_ref().map(PageSlot::path);
 
+        let write = |out: &mut SummaryWriter| {
+            write(out, results);
+            // Do not use the label `report`, because the summaries of single runs already use it.
+            if let Some(page) = &page {
+                out.blank_line();
+                out.fact_unwrapped("suite report", &safe(&page.to_string_lossy()));
+            }
+        };
+
         let has_passed = results.exit_status == ExitStatus::Success;
         if has_passed && self.arguments.quiet && !self.arguments.json {
             terminal::warn_all(&results.warnings());
         } else {
-            self.print(
-                || {
-                    let mut json = suite::json(results);
-                    json["run"]["report"] = json!(page);
-                    json
-                },
-                |out| {
-                    write(out, results);
-                    // Do not use the label `report`, because the summaries of single runs already
-                    // use it.
-                    if let Some(page) = &page {
-                        out.blank_line();
-                        out.fact_unwrapped("suite report", &safe(&page.to_string_lossy()));
-                    }
-                },
-            )?;
+            self.print(|| with_page(suite::json(results), page.as_deref()), write)?;
         }
         self.reporter.finish(results.exit_status);
 
@@ -405,7 +397,11 @@ impl<'a> Runner<'a> {
             if let Err(error) = Baseline::save(results, &slot.directory) {
                 warn_about_page(slot.store, &error);
             }
-            slot.save(|store| suite::page(results, store));
+            slot.save(
+                |store| suite::page(results, store),
+                write,
+                results.exit_status,
+            );
         }
         if let Some(file) = &self.baseline_file {
             baseline::save(file, Baseline::of_results(results), self.arguments)?;
@@ -423,23 +419,21 @@ impl<'a> Runner<'a> {
         self.reporter.overview = ranking.overview();
         let slot = page_store.and_then(|store| PageSlot::create(&ranking.results, store));
         let page = slot.as_ref().map(PageSlot::path);
-        self.print(
-            || {
-                let mut json = ranking.json();
-                json["run"]["report"] = json!(page);
-                json
-            },
-            |out| {
-                ranking.write(out);
-                if let Some(page) = &page {
-                    out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
-                }
-            },
-        )?;
+        let write = |out: &mut SummaryWriter| {
+            ranking.write(out);
+            if let Some(page) = &page {
+                out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
+            }
+        };
+        self.print(|| with_page(ranking.json(), page.as_deref()), write)?;
         self.reporter.finish(ranking.results.exit_status);
 
         if let Some(slot) = slot {
-            slot.save(|store| ranking.page(store));
+            slot.save(
+                |store| ranking.page(store),
+                write,
+                ranking.results.exit_status,
+            );
         }
         Ok(())
     }
@@ -478,9 +472,9 @@ impl<'a> Runner<'a> {
 
 /// The directory for an HTML page of results. It is created first, so that the summary can print
 /// the page's path before the page is rendered. A failure to write the page is only a warning.
-struct PageSlot<'a> {
-    store: &'a Path,
-    directory: PathBuf,
+pub(crate) struct PageSlot<'a> {
+    pub store: &'a Path,
+    pub directory: PathBuf,
 }
 
 impl<'a> PageSlot<'a> {
@@ -495,12 +489,18 @@ impl<'a> PageSlot<'a> {
         self.directory.join(REPORT)
     }
 
-    /// Saves the page that `render` returns for the store.
-    fn save(self, render: impl FnOnce(&Path) -> Page) {
+    /// Saves the page that `render` returns for the store, the output of `write`, and the exit status.
+    pub(crate) fn save(
+        self,
+        render: impl FnOnce(&Path) -> Page,
+        write: impl FnOnce(&mut SummaryWriter),
+        status: ExitStatus,
+    ) {
         // First render the HTML reports of runs that have been postponed, because the page links
         // only to reports that exist.
         signals::render_postponed();
-        if let Err(error) = render(self.store).save(&self.directory) {
+        let printed = format_output(false, write);
+        if let Err(error) = render(self.store).save(&self.directory, &printed, status) {
             warn_about_page(self.store, &error);
         }
     }
@@ -512,6 +512,19 @@ pub(crate) fn warn_about_page(store: &Path, error: &io::Error) {
         "cannot write a page in {}: {error}",
         store.display()
     ));
+}
+
+/// Returns what `write` writes, wrapped for stdout.
+fn format_output(color: bool, write: impl FnOnce(&mut SummaryWriter)) -> String {
+    let mut out = terminal::summary_writer(color);
+    write(&mut out);
+    out.into_text()
+}
+
+/// Adds the path of the `page` to the `json` of the results.
+pub(crate) fn with_page(mut json: Value, page: Option<&Path>) -> Value {
+    json["run"]["report"] = json!(page.map(Path::to_string_lossy));
+    json
 }
 
 /// Writes runs to the JUnit file and then prints them, so that not even SIGKILL loses a printed failure.

@@ -56,11 +56,17 @@ impl RunSelector {
         }
     }
 
+    /// Returns the page of the suite, comparison, hunt or experiment that the user has named, if any.
+    pub(crate) fn named_page(&self) -> Option<PathBuf> {
+        let name = self.run.as_ref()?;
+        page_in(Path::new(name)).or_else(|| page_in(&self.store.join(name)))
+    }
+
     /// Returns the page of the selected suite, comparison, hunt or experiment, or `None` if a
     /// single run is selected. By default, whichever finished last is selected.
     pub(crate) fn page(&self) -> Option<PathBuf> {
-        if let Some(name) = &self.run {
-            return page_in(Path::new(name)).or_else(|| page_in(&self.store.join(name)));
+        if self.run.is_some() {
+            return self.named_page();
         }
 
         // A store that was downloaded from CI has neither the link nor its original times, and

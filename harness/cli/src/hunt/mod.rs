@@ -3,7 +3,7 @@
 mod output;
 mod suite;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::traced;
 use swelkie_report::ci;
 use swelkie_report::page::PageKind;
-use swelkie_report::summary::safe;
+use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
 
@@ -27,9 +27,9 @@ use crate::arguments::RunnerArguments;
 use crate::flags::{STRESS_COUNT, TestFlags, hide_defaults, list_only};
 use crate::progress::hunt_opening_line;
 use crate::reporter::Reporter;
-use crate::runner::{Runner, Suite, warn_about_page};
+use crate::runner::{PageSlot, Runner, Suite, warn_about_page, with_page};
 use crate::search::SearchProgress;
-use crate::{environment, print, signals, terminal};
+use crate::{environment, print, terminal};
 
 /// The text at the end of `swelkie hunt --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -279,23 +279,27 @@ pub(crate) fn publish(
         .map(|directory| directory.join(PageKind::Hunt.file_name()));
     let page = page.as_deref().ok();
 
+    let write = |out: &mut SummaryWriter| {
+        summary.write(out, results.exit_status, results.wall);
+        if let Some(page) = page {
+            out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
+        }
+    };
     runner.print(
-        || output::json(results, report, &summary, page),
-        |out| {
-            summary.write(out, results.exit_status, results.wall);
-            if let Some(page) = page {
-                out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
-            }
-        },
+        || with_page(output::json(results, report, &summary), page),
+        write,
     )?;
     runner.reporter.finish(results.exit_status);
 
-    // First render the HTML reports of runs that a signal has postponed, because the page links
-    // only to reports that exist.
-    signals::render_postponed();
-    let page = summary.page(spec.store(), results.exit_status, results.wall);
-    if let Err(error) = directory.and_then(|directory| page.save(&directory)) {
-        warn_about_page(spec.store(), &error);
+    let store = spec.store();
+    let render = |store: &Path| summary.page(store, results.exit_status, results.wall);
+    match &directory {
+        Ok(directory) => PageSlot {
+            store,
+            directory: directory.clone(),
+        }
+        .save(render, write, results.exit_status),
+        Err(error) => warn_about_page(store, error),
     }
 
     if let Some(error) = &report.error {

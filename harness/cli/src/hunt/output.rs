@@ -2,7 +2,6 @@
 //! cause of failure, with a run that it has shrunk to a small example.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use itertools::Itertools as _;
 use serde_json::{Value, json};
@@ -283,12 +282,7 @@ fn explain(optional_fault: OptionalFault) -> &'static str {
 }
 
 /// Returns the JSON of a suite, with the findings instead of the individual runs.
-pub(super) fn json(
-    results: &Results,
-    report: &HuntReport,
-    summary: &HuntSummary,
-    page: Option<&Path>,
-) -> Value {
+pub(super) fn json(results: &Results, report: &HuntReport, summary: &HuntSummary) -> Value {
     let coverage = &report.coverage;
     let findings = report.findings.iter().zip(&summary.causes);
 
@@ -308,7 +302,6 @@ pub(super) fn json(
         "sometimes": coverage.sometimes,
     });
     json["warnings"] = json!(summary.warnings);
-    json["run"]["report"] = json!(page.map(Path::to_string_lossy));
     json
 }
 

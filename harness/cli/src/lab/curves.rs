@@ -59,8 +59,9 @@ pub(super) fn run(
             .filter(|curve| curve.is_finished())
             .filter_map(|curve| Some(program.compare_command(&curve.rematch()?, curve.cell())))
             .collect();
+        let summary = format_summary(&curves, &commands, directory);
         if !flags.common.quiet {
-            print(&format_summary(&curves, &commands, directory))?;
+            print(&summary)?;
         }
 
         let mut facts = vec![Fact::new("seed", seed.0)];
@@ -75,7 +76,11 @@ pub(super) fn run(
             facts,
             body: html::render_curves(&curves),
         };
-        reported = page.save(directory).map(drop);
+        let status = match &outcome {
+            Ok(()) if is_finished => ExitStatus::Success,
+            _ => signals.exit_status().unwrap_or(ExitStatus::Inconclusive),
+        };
+        reported = page.save(directory, &summary, status);
     }
     // Return the error from measuring first, because it has ended the search.
     outcome?;

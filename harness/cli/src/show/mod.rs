@@ -1,13 +1,17 @@
 //! `swelkie show`: the summary of a stored run, its timeline, the path of one value, or the list of runs.
+//! It also prints the output of a suite, a comparison, a hunt or an experiment again.
 
 mod list;
 mod timeline;
+
+use std::path::Path;
 
 use anyhow::Result;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 use swelkie::ExitStatus;
 use swelkie_analysis::histories;
+use swelkie_report::serve::printed_in;
 use swelkie_report::show::follow::{self, ValueTrace};
 use swelkie_report::show::{self, Terminal, metrics};
 use swelkie_report::summary::Detail;
@@ -24,6 +28,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie show                                    the latest run
   swelkie show broadcast/2026-11-22T12 --all      the run with this name prefix, with all evidence
+  swelkie show store/suite/compare-1              the output of a comparison, suite, hunt or lab
   swelkie show --timeline                         the events that lead up to the first anomaly
   swelkie show --timeline --node n1 --from 2s     what n1 received, logged and sent from then on
   swelkie show --timeline --type vote,vote_ok     messages by type
@@ -94,6 +99,10 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
         );
     }
 
+    if let Some(page) = arguments.selection.named_page() {
+        return print_again(arguments, page.parent().expect("a page is in a directory"));
+    }
+
     let archive = arguments.selection.open()?;
     if arguments.timeline.timeline {
         timeline::print(arguments, &archive, display)?;
@@ -110,6 +119,31 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
     } else {
         Ok(ExitStatus::Success)
     }
+}
+
+/// Prints the output of the suite, comparison, hunt or experiment in `directory` again.
+fn print_again(arguments: &ShowArguments, directory: &Path) -> Result<ExitStatus> {
+    let name = terminal::display_name(&directory.to_string_lossy());
+    let (text, exit_status) =
+        printed_in(directory).map_err(|error| usage_error(error).context(name.clone()))?;
+
+    let needs_run = arguments.json
+        || arguments.timeline.timeline
+        || arguments.metrics.is_some()
+        || arguments.follow_value.is_some();
+    if needs_run {
+        bail_usage!(
+            "{name} has the results of several runs, but this option needs a single run\n\
+             help: leave the option out, or name a run from `swelkie show --list`"
+        );
+    }
+    let status = match exit_status {
+        _ if !arguments.exit_status => ExitStatus::Success,
+        Some(status) => status,
+        None => bail_usage!("{name} comes from an earlier release, which saved no exit status"),
+    };
+    print(&text)?;
+    Ok(status)
 }
 
 fn format_summary(

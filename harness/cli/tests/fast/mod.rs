@@ -16,6 +16,7 @@ mod maelstrom;
 mod message_types;
 mod new;
 mod outputs;
+mod printed;
 mod propagation;
 mod releases;
 mod reports;

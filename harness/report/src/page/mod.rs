@@ -10,12 +10,13 @@ mod entry;
 
 use std::ffi::OsStr;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use maud::{DOCTYPE, Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::text::excerpt;
+use swelkie_store::ExitStatus;
 use swelkie_store::output::{OutputFile, OutputKind};
 
 use crate::parts::{Fact, render_facts};
@@ -32,6 +33,9 @@ pub(crate) const STYLE: &str = concat!(
 /// The Content-Security-Policy of a page without scripts.
 const STATIC_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; \
      base-uri 'none'; form-action 'none'";
+
+/// The name of the file beside a saved page that has the terminal output of its command.
+pub(crate) const PRINTED: &str = "printed.txt";
 
 /// The number of directories between a store and a saved page, as in `hunt/7-1`.
 const SAVED_PAGE_DEPTH: usize = 2;
@@ -88,14 +92,16 @@ impl PageKind {
         }
     }
 
-    /// Returns the files that [`Page::save`] writes into `directory`: the page and its `page.json`.
+    /// Returns the files that [`Page::save`] writes into `directory`: the page, its `page.json` and
+    /// the printed text.
     ///
     /// # Errors
     /// Returns an error if one of them would replace something else.
-    pub fn files(self, directory: &Path) -> io::Result<[OutputFile; 2]> {
+    pub fn files(self, directory: &Path) -> io::Result<[OutputFile; 3]> {
         Ok([
             OutputFile::in_store(&directory.join(self.file_name()), OutputKind::Page)?,
             OutputFile::in_store(&directory.join(PageEntry::FILE), OutputKind::PageEntry)?,
+            OutputFile::in_store(&directory.join(PRINTED), OutputKind::Printed)?,
         ])
     }
 }
@@ -142,17 +148,17 @@ impl Page {
     }
 
     /// Writes the page into `directory`, along with the `page.json` from which `swelkie serve`
-    /// lists it. Returns the path of the page.
+    /// lists it, and the `printed` text and the `exit_status` of its command for `swelkie show`.
     ///
     /// The server finds the directories that are two levels below its store, such as `hunt/7-1`.
     ///
     /// # Errors
-    /// Returns an error if either file cannot be written.
-    pub fn save(&self, directory: &Path) -> io::Result<PathBuf> {
-        let [page, entry] = self.kind.files(directory)?;
+    /// Returns an error if a file cannot be written.
+    pub fn save(&self, directory: &Path, printed: &str, exit_status: ExitStatus) -> io::Result<()> {
+        let [page, entry, text] = self.kind.files(directory)?;
+        text.write(format!("{}\n{printed}", OutputKind::PRINTED_HEADING))?;
         page.write(self.render())?;
-        entry.write(serde_json::to_vec(&PageEntry::from(self))?)?;
-        Ok(page.path().to_owned())
+        entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)
     }
 
     pub(crate) fn render_with(&self, additions: &Additions) -> String {

@@ -43,7 +43,7 @@ use routes::Store;
 use token::Authenticator;
 
 pub use listen::{Listen, Listening, ParseListenError};
-pub use saved::{newest_page, page_in};
+pub use saved::{newest_page, page_in, printed_in};
 
 /// The maximum number of threads that read files.
 const READER_THREADS: usize = 16;

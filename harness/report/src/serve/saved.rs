@@ -6,10 +6,12 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use swelkie_store::archive;
+use itertools::Itertools as _;
+use swelkie_protocol::text::printable;
+use swelkie_store::{ExitStatus, archive};
 
 use super::files;
-use crate::page::PageEntry;
+use crate::page::{PRINTED, PageEntry};
 
 /// Only this much of a `page.json` is read, because a node could have written the file.
 const MAX_ENTRY_BYTES: u64 = 64 << 10;
@@ -60,6 +62,30 @@ pub(super) fn list(store: &Path) -> io::Result<Vec<SavedPage>> {
 pub fn page_in(directory: &Path) -> Option<PathBuf> {
     let page = SavedPage::open(directory, &[]).ok()?;
     Some(directory.join(page.entry.kind.file_name()))
+}
+
+/// Returns what the command printed that has saved a page in `directory`, with control characters
+/// escaped, and its exit status. Of an earlier release, only the headline and the page remain.
+///
+/// # Errors
+/// Returns an error if the directory has no saved page, or the text cannot be read.
+pub fn printed_in(directory: &Path) -> io::Result<(String, Option<ExitStatus>)> {
+    let entry = SavedPage::open(directory, &[])?.entry;
+    let mut bytes = Vec::new();
+    let text = match files::open(directory, &[PRINTED.into()]) {
+        Ok(mut file) => {
+            file.read_to_end(&mut bytes)?;
+            String::from_utf8_lossy(&bytes).lines().skip(1).join("\n")
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => format!(
+            "{}: {}\nThe rest of the output was not saved, but is on this page: {}",
+            entry.subject,
+            entry.headline,
+            directory.join(entry.kind.file_name()).display()
+        ),
+        Err(error) => return Err(error),
+    };
+    Ok((printable(&text) + "\n", entry.exit_status))
 }
 
 /// Returns the path of the newest page in `store`, and the time at which it was saved.

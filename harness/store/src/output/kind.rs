@@ -12,6 +12,8 @@ pub enum OutputKind {
     Page,
     /// `page.json`, which describes a saved page.
     PageEntry,
+    /// `printed.txt`, which has the terminal output that goes with a saved page.
+    Printed,
     /// A JUnit report.
     Junit,
     /// `shard.json`.
@@ -29,6 +31,9 @@ pub enum OutputKind {
 }
 
 impl OutputKind {
+    /// The first line of a file of the kind [`OutputKind::Printed`].
+    pub const PRINTED_HEADING: &str = "# The output of Swelkie, which `swelkie show` prints again.";
+
     /// Returns `true` if a file that begins with `start` is an output of this kind.
     pub(super) fn matches(self, start: &str) -> bool {
         match self {
@@ -39,6 +44,7 @@ impl OutputKind {
             OutputKind::PageEntry => {
                 start.starts_with(r#"{"kind":"#) && start.contains(r#","badge":"#)
             }
+            OutputKind::Printed => start.starts_with(OutputKind::PRINTED_HEADING),
             OutputKind::Junit => is_replaceable_junit(start),
             OutputKind::ShardRecord => {
                 start.starts_with(r#"{"version":"#) && start.contains(r#","swelkie":"#)
@@ -72,6 +78,7 @@ impl fmt::Display for OutputKind {
         f.write_str(match self {
             OutputKind::Page => "an HTML report",
             OutputKind::PageEntry => "a description of a report",
+            OutputKind::Printed => "the saved output of a command",
             OutputKind::Junit => "a JUnit report",
             OutputKind::ShardRecord => "a record of a shard",
             OutputKind::Baseline => "a baseline",

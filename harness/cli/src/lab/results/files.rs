@@ -34,7 +34,7 @@ impl ResultFiles {
     pub(crate) fn new(directory: &Path, store: &Path, option: &str) -> Result<ResultFiles> {
         let check = || -> io::Result<ResultFiles> {
             let file = |name, kind| OutputFile::in_store(&directory.join(name), kind);
-            let [page, _entry] = PageKind::Experiment.files(directory)?;
+            let [page, ..] = PageKind::Experiment.files(directory)?;
             file(UNFINISHED, OutputKind::Marker)?;
             Ok(ResultFiles {
                 directory: directory.to_owned(),

@@ -314,7 +314,12 @@ fn save_page(
     files: &ResultFiles,
 ) -> Result<()> {
     if results.has_page() && !results.would_spoil(experiment, files) {
-        page(experiment, results).save(&files.directory)?;
+        let summary = format_summary(experiment, results, files);
+        let (mut status, _) = results.verdict();
+        if results.is_partial(experiment) {
+            status = status.max(ExitStatus::Inconclusive);
+        }
+        page(experiment, results).save(&files.directory, &summary, status)?;
     }
     Ok(())
 }

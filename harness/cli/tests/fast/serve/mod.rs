@@ -12,8 +12,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use swelkie::FaultKind;
-use swelkie::RunSpec;
+use swelkie::{ExitStatus, FaultKind, RunSpec};
 use swelkie_protocol::Seed;
 use swelkie_report::page::{Badge, Page, PageKind};
 use swelkie_report::parts::Fact;
@@ -137,7 +136,7 @@ fn lists_and_serves_saved_pages() {
             facts: vec![Fact::new("program", HOSTILE)],
             body: Default::default(),
         };
-        page.save(&directory).unwrap();
+        page.save(&directory, "", ExitStatus::Failure).unwrap();
 
         let url = format!("/{name}/{}", kind.file_name());
         let index = server.page("/");

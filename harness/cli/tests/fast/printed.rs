@@ -1,0 +1,76 @@
+//! Tests of `swelkie show DIR`, which prints the output of a command with a saved page again.
+
+use std::fs;
+
+use crate::common::project::Project;
+
+const COMPARE: &str = "compare --builtin flood --builtin broken-never-gossip --node-count 3 \
+                       --time-limit 1 --seed 1";
+
+#[test]
+fn output_and_exit_status_are_the_same_again() {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        "test = [{ name = 'a', workload = 'echo', builtin = 'echo', sim = true, seed = 1 }]",
+    );
+    project.write(
+        "tiny.toml",
+        "trials = 10\n[defaults]\nstrategy = 'flood'\nnodes = 3",
+    );
+    let hunt = "hunt -w broadcast --builtin broken-never-gossip --stress-count 1 --seed 1";
+    for (command, directory) in [
+        (COMPARE, "store/suite/compare-1"),
+        ("suite ci.toml", "suite/ci-1"),
+        (hunt, "store/hunt/1-1"),
+        ("lab tiny.toml", "store/lab/tiny"),
+    ] {
+        let first = project.run(command);
+        let again = project.run(&format!("show {directory} --exit-status"));
+        assert_eq!((again.status, again.stdout), (first.status, first.stdout));
+    }
+
+    let refusal = project.run("show store/hunt/1-1 --timeline");
+    assert_eq!(refusal.status, 254, "{refusal}");
+}
+
+#[test]
+fn text_is_saved_with_json_too_and_cannot_control_the_terminal() {
+    let project = Project::new();
+    project.run(&format!("{COMPARE} --json"));
+    let file = "store/suite/compare-1/printed.txt";
+    project.write(file, &(project.read(file) + "\x1b[2J\n::error::forged\n"));
+
+    let again = project.run("show store/suite/compare-1");
+    assert_eq!(again.status, 0, "{again}");
+    assert!(again.stdout.starts_with("The choice is flood"), "{again}");
+    assert!(again.stdout.contains("forged"), "{again}");
+    for unescaped in ["\x1b", "\n::"] {
+        assert!(!again.stdout.contains(unescaped), "{again}");
+    }
+}
+
+#[test]
+fn result_of_an_earlier_release_names_its_page() {
+    let release = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/c506d9f6");
+    let shown = Project::new().run(&format!("show '{release}/store/suite/ci-1'"));
+    assert_eq!(shown.status, 0, "{shown}");
+    assert!(
+        shown.stdout.ends_with("/suite/ci-1/report.html\n"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn file_of_the_user_with_the_same_name_is_not_replaced() {
+    let project = Project::new();
+    project.write(
+        "tiny.toml",
+        "trials = 10\n[defaults]\nstrategy = 'flood'\nnodes = 3",
+    );
+    fs::create_dir_all(project.path("store/lab/tiny")).unwrap();
+    project.write("store/lab/tiny/printed.txt", "my notes");
+
+    assert_eq!(project.run("lab tiny.toml").status, 254);
+    assert_eq!(project.read("store/lab/tiny/printed.txt"), "my notes");
+}
