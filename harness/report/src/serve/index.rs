@@ -85,20 +85,33 @@ impl Query {
 
     /// Returns `true` if the verdict of a saved page corresponds to the one that runs are filtered by.
     fn selects(self, page: &SavedPage) -> bool {
-        let state = match page.entry.badge {
-            Some(Badge::Valid | Badge::Passed) => Some(RunState::Valid),
-            Some(Badge::Invalid | Badge::Failed) => Some(RunState::Invalid),
-            Some(Badge::Unknown | Badge::Incomplete) => Some(RunState::Unknown),
-            Some(Badge::NotRun | Badge::Running) | None => None,
-        };
-        self.verdict.is_none() || self.verdict == state
+        // A comparison and an experiment have no badge unless something has gone wrong with them.
+        let by_status = page.entry.exit_status.map(Badge::for_exit_status);
+        let mut badges = page.entry.badge.into_iter().chain(by_status);
+        self.verdict.is_none_or(|verdict| {
+            badges.any(|badge| match badge {
+                Badge::Valid | Badge::Passed => verdict == RunState::Valid,
+                Badge::Invalid | Badge::Failed => verdict == RunState::Invalid,
+                Badge::Unknown | Badge::Incomplete => verdict == RunState::Unknown,
+                Badge::NotRun | Badge::Running => false,
+            })
+        })
+    }
+
+    /// Returns `true` if `run` has the verdict that runs are filtered by. A valid run that should have
+    /// been invalid has failed its test, so it is found among the invalid runs too.
+    fn selects_run(self, run: &RunRow) -> bool {
+        let has_failed = run.verdict == RunState::Valid && run.as_expected == Some(false);
+        self.verdict.is_none_or(|verdict| {
+            verdict == run.verdict || (has_failed && verdict == RunState::Invalid)
+        })
     }
 
     /// Reads the runs of this page from the `names` in `store`, and the first run of the next page.
     fn read_runs(self, store: &Path, names: &[String], now: SystemTime) -> Vec<RunRow> {
         let matching = archive::newest_first(store, names)
-            .filter(|run| self.verdict.is_none_or(|verdict| verdict == run.state()))
-            .map(|run| RunRow::new(&run, now));
+            .map(|run| RunRow::new(&run, now))
+            .filter(|run| self.selects_run(run));
         let Some(order) = self.order else {
             // In this order, the runs on later pages need not be opened.
             return matching.skip(self.skip).take(RUNS_PER_PAGE + 1).collect();

@@ -161,6 +161,33 @@ fn lists_and_serves_saved_pages() {
 }
 
 #[test]
+fn filter_finds_every_result_that_failed() {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        "test = [{ name = 'a', workload = 'echo', builtin = 'echo', sim = true, expect = 'invalid' }]",
+    );
+    project.run("suite ci.toml");
+    let compare = "compare --builtin flood --node-count 3 --time-limit 1 --keep none";
+    project.run(&format!("{compare} --assert net.servers.msgs-per-op<0.1"));
+    project.run(&format!("{compare} --builtin broken-never-gossip"));
+    project.run(compare);
+
+    let server = Server::start(&project.path("store"));
+    let failed = server.page("/?verdict=invalid");
+    for result in [
+        "/suite/ci-1",
+        "/suite/compare-1",
+        "/suite/compare-2",
+        "/echo/",
+    ] {
+        assert!(failed.contains(result), "{result}: {failed}");
+    }
+    assert!(!failed.contains("compare-3"), "{failed}");
+    assert!(server.page("/?verdict=valid").contains("compare-3"));
+}
+
+#[test]
 fn pagination_lists_each_run_once() {
     let directory = temp_dir();
     for number in 0..250 {
