@@ -65,6 +65,7 @@ mod terminal;
 mod test;
 #[cfg(test)]
 mod tests;
+mod value_list;
 
 use std::ffi::OsString;
 use std::fs::File;

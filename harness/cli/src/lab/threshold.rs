@@ -16,8 +16,8 @@ use swelkie_spec::Key;
 
 use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, curves, execute};
-use crate::environment;
 use crate::error::{bail_usage, usage_error};
+use crate::{environment, value_list};
 
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -76,9 +76,10 @@ pub(crate) struct ThresholdArguments {
     /// Set the time that a message takes between two nodes [default: 1ms]
     #[arg(long)]
     latency: Option<String>,
-    /// Drop this fraction of messages [default: 0%]
-    #[arg(long)]
-    loss: Option<String>,
+    /// Drop this share of the messages. Separate several shares with commas [default: 0%]
+    #[arg(long, value_parser = |text: &str| value_list::split(Key::Loss, text))]
+    // The full path keeps clap from taking each flag for one element of the list.
+    loss: Option<std::vec::Vec<String>>,
     /// Broadcast this many values per second in each run of a program
     #[arg(
         long,
@@ -163,7 +164,7 @@ pub(crate) fn run(arguments: &ThresholdArguments, harness: &Harness) -> Result<E
 }
 
 impl ThresholdArguments {
-    /// Measures, for each cluster size and target, how the program's reliability depends on the
+    /// Measures, for each cluster size, loss and target, how the program's reliability depends on the
     /// parameter. Stored results are never reused, because any file that a program reads may have
     /// been edited since.
     fn run_program(&self, path: &Path, flags: &RunFlags, harness: &Harness) -> Result<ExitStatus> {
@@ -287,7 +288,7 @@ impl ThresholdArguments {
                 nodes: or_default(&self.node_count, nodes),
                 topology: Values::new(&self.topology),
                 latency: Values::new(&self.latency),
-                loss: Values::new(&self.loss),
+                loss: Values::new(self.loss.iter().flatten()),
                 ..Block::default()
             },
             target: or_default(&self.target, targets).expect("there are default targets"),

@@ -180,8 +180,8 @@ fn sampling_on_a_complete_graph_does_not_send_back() {
     let results = result_directories(project.root()).remove(0);
     let csv = std::fs::read_to_string(results.join("settings.csv")).unwrap();
     let sampling = csv.lines().rfind(|line| line.contains("sample:"));
-    // The column `messages-per-value` is the fifth from the end.
-    let cost = sampling.expect(&csv).rsplit(',').nth(4).unwrap();
+    // The column `messages-per-value` is the sixth from the end.
+    let cost = sampling.expect(&csv).rsplit(',').nth(5).unwrap();
     assert!(cost.parse::<f64>().unwrap() <= 1.0, "{csv}");
     assert!(search.stderr.contains("2 nodes, target 80%:"), "{search}");
 
@@ -443,4 +443,24 @@ fn unconfirmed_fall_is_not_reported_as_a_minimum() {
 
     assert!(search.stdout.contains("limit=1 is enough"), "{search}");
     assert!(!search.stdout.contains("smallest"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_listed_loss_has_its_own_threshold() {
+    let project = Project::new();
+    let line = "lab threshold --builtin sample --vary fanout --node-count 25 --target 99% --loss";
+    let search = project.run(&format!("{line} 0%,30%"));
+    assert_eq!(search.status, 0, "{search}");
+    // These are the thresholds of the theory.
+    for cells in [["0%", "7"], ["30%", "10"]] {
+        let has_cells = |row: &str| {
+            cells
+                .iter()
+                .all(|cell| row.split(' ').any(|word| word == *cell))
+        };
+        assert!(search.stdout.lines().any(has_cells), "{search}");
+    }
+
+    assert_eq!(project.run(&format!("{line} 0,5%")).status, 254);
 }

@@ -240,7 +240,11 @@ impl Curve {
     #[must_use]
     pub fn heading(&self) -> String {
         let nodes = counted(self.question.sampling.cell.nodes.into(), "node", "nodes");
-        format!("{nodes}, target {}", exact_fraction(self.target()))
+        let target = exact_fraction(self.target());
+        match self.cell().loss {
+            0.0 => format!("{nodes}, target {target}"),
+            loss => format!("{nodes}, {} loss, target {target}", exact_fraction(loss)),
+        }
     }
 
     /// Describes the conditions, as in `On a grid of 25 nodes`.
@@ -479,6 +483,7 @@ pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
             "still-spreading",
             "values",
             "runs",
+            "loss",
         ],
     )?;
 
@@ -505,6 +510,7 @@ pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
                     figures.is_spreading.to_string(),
                     figures.reached_all.trials.to_string(),
                     figures.runs.to_string(),
+                    curve.cell().loss.to_string(),
                 ],
             )?;
         }
