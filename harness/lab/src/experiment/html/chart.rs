@@ -155,6 +155,8 @@ pub(super) enum Kind {
     Reference,
     /// Rings without a line.
     Rings,
+    /// Crosses without a line.
+    Crosses,
 }
 
 /// A point with a confidence interval for `y`.
@@ -300,6 +302,8 @@ impl Chart {
                         @let marker = (series.kind == Kind::Sweep).then_some(MARKERS[index % MARKERS.len()].0);
                         @if matches!(series.kind, Kind::Reference | Kind::Rings) {
                             li.reference { (series.name) }
+                        } @else if series.kind == Kind::Crosses {
+                            li data-marker="×" { (series.name) }
                         } @else {
                             li.baseline[series.kind == Kind::Baseline] data-marker=[marker]
                                 style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
@@ -442,7 +446,7 @@ impl Chart {
                     DashedLineSeries::new(positions.clone(), DASH_LENGTH, DASH_GAP, BLACK.into());
                 chart.draw_series(line)?;
             }
-            Kind::Scattered | Kind::Rings => {}
+            Kind::Scattered | Kind::Rings | Kind::Crosses => {}
         }
 
         for point in &points {
@@ -461,6 +465,7 @@ impl Chart {
                 Kind::Reference | Kind::Rings => {
                     area.draw(&Circle::new((x, y), RING_RADIUS, BLACK))?;
                 }
+                Kind::Crosses => area.draw(&Cross::new((x, y), RING_RADIUS, BLACK))?,
                 Kind::Sweep => {
                     // Each time that the shapes repeat, they grow by half of their size.
                     let halves = 2 + (index / MARKERS.len()) as i32;

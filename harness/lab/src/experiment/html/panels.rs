@@ -59,6 +59,8 @@ pub enum Standing {
     Winner,
     /// It has failed in further runs, which a text beside the point says.
     Rejected,
+    /// It has missed a limit, and gets a cross.
+    Missed,
     /// It gets no mark.
     Other,
 }
@@ -91,6 +93,7 @@ impl Panel {
         let mut series = Vec::new();
         let mut labels = Vec::new();
         let mut rings = Vec::new();
+        let mut crosses = Vec::new();
         for (index, line) in self.lines.iter().enumerate() {
             // Gray is reserved for the limit.
             let color = index % GRAY;
@@ -107,7 +110,7 @@ impl Panel {
                     text: measurement.name.clone(),
                     point,
                     color,
-                    is_drawn: measurement.standing != Standing::Other,
+                    is_drawn: matches!(measurement.standing, Standing::Winner | Standing::Rejected),
                 };
                 match measurement.standing {
                     Standing::Winner => {
@@ -116,15 +119,17 @@ impl Panel {
                         rings.push(Series::new(Kind::Rings, &name, vec![point]));
                     }
                     Standing::Rejected => label.text += " (failed later)",
+                    Standing::Missed => crosses.push(point),
                     Standing::Other => {}
                 }
                 labels.push(label);
             }
             points.sort_by(|a, b| a.x.total_cmp(&b.x));
-            series.push(Series::new(Kind::Measured, &line.name, points).with_color(color));
+            series.push(Series::new(Kind::Sweep, &line.name, points).with_color(color));
         }
 
         series.extend(rings);
+        series.push(Series::new(Kind::Crosses, "missed a limit", crosses));
         if let Some((name, height)) = &self.limit {
             series.push(Series::baseline(name, *height).with_color(GRAY));
         }
