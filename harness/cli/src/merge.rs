@@ -115,18 +115,18 @@ fn report_suite(
     let mut runner = Runner::new(&suite, output, harness, reporter)?;
     let mut results = Results::new(&suite.title, tests, runs, None, merge.wall);
 
+    results.set_shard_problems(&merge.problems);
+
     let write = match *kind {
         SuiteKind::Suite => suite::write_suite,
         SuiteKind::Sweep => suite::write_sweep,
         SuiteKind::Comparison(metric, kind) => {
-            let mut ranking = Ranking::new(results, metric, kind);
-            ranking.results.set_shard_problems(&merge.problems);
+            let ranking = Ranking::new(results, metric, kind);
             runner.publish_ranking(&ranking, Some(store))?;
             return runner.finish(&ranking.results);
         }
     };
 
-    results.set_shard_problems(&merge.problems);
     runner.baseline_file = baseline_file;
     runner.report_skipped = *kind != SuiteKind::Sweep;
     runner.publish(&results, Some(store), write)?;

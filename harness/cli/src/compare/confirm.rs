@@ -10,13 +10,10 @@ use crate::error::usage_error;
 use crate::progress::SuiteProgress;
 use crate::runner::{Runner, Suite};
 
-/// The number of fresh seeds with which the winner repeats the compared test.
-const FRESH_SEEDS: u64 = 10;
-
 impl Comparison {
     /// Checks that the further tests can run, so that a mistake in them does not waste the sweep.
     pub(super) fn check_confirmation(&self) -> Result<()> {
-        for test in self.further_tests(&self.suite.tests[0], 0) {
+        for test in self.further_tests(&self.suite.tests[0], 0, 1) {
             Plan::with_harness(&test.spec_with_seed(0), &test.harness)
                 .with_context(|| format!("cannot run test `{}`", test.name.escape_debug()))
                 .map_err(usage_error)?;
@@ -39,11 +36,12 @@ impl Comparison {
         let first_seed = seeds.max().unwrap_or_default().wrapping_add(1);
 
         runner.fail_fast = true;
-        while let Some(contender) = ranking.next_to_confirm()
+        while let Some((contender, count)) = ranking.next_to_confirm()
             && runner.signals.received().is_none()
         {
             let name = format!("confirming {}", contender.name);
-            let suite = Suite::new(&name, self.further_tests(contender, first_seed), arguments);
+            let tests = self.further_tests(contender, first_seed, count);
+            let suite = Suite::new(&name, tests, arguments);
             let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.quiet);
             let runs = runner.execute(&suite, SuiteKind::Suite, progress);
 
@@ -56,8 +54,8 @@ impl Comparison {
         }
     }
 
-    /// Returns the suite's other tests for `contender`, and then its own test with fresh seeds.
-    fn further_tests(&self, contender: &TestCase, first_seed: u64) -> Vec<TestCase> {
+    /// Returns the suite's other tests for `contender`, and then its own test with `count` fresh seeds.
+    fn further_tests(&self, contender: &TestCase, first_seed: u64, count: u64) -> Vec<TestCase> {
         let mut tests = match &self.template {
             Some(template) => template.other_tests(contender, &self.flags, first_seed),
             None => Vec::new(),
@@ -65,7 +63,7 @@ impl Comparison {
         tests.push(TestCase {
             seeds: Seeds::Consecutive {
                 first: first_seed,
-                count: Some(FRESH_SEEDS),
+                count: Some(count),
                 duration: None,
             },
             harness: contender.harness.clone(),

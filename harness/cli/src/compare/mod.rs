@@ -2,6 +2,7 @@
 //! of these programs or built-in nodes is called a contender.
 
 mod confirm;
+mod networks;
 mod template;
 mod vary;
 
@@ -13,15 +14,19 @@ use anyhow::Result;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
-use swelkie::internal::ValueLabels;
+use swelkie::internal::{Plan, ValueLabels};
 use swelkie::suite::{
     self, Ranking, RankingKind, RankingMetric, Seeds, Setting, SuiteFile, SuiteKind, TestCase,
+    describe_network,
 };
 use swelkie::{ExitStatus, Harness, Keep, NodePath, Registry, RunSpec, UsageError};
 use swelkie_report::shell::quote;
+use swelkie_report::summary::safe;
 use swelkie_spec::Key;
 use swelkie_store::output::{OutputFile, OutputKind};
+use swelkie_store::report::WarningKind;
 
+use self::networks::NetworkFlags;
 use self::template::Template;
 use crate::arguments::TestArguments;
 use crate::error::{bail_usage, usage_error};
@@ -60,17 +65,21 @@ Examples:
   swelkie compare --sim --topology total --builtin sample:fanout=7 --bin ./my-node
   swelkie compare --sim --contender 'low=./node.py 0.63' --contender 'high=./node.py 0.9'
   swelkie compare --sim --bin ./my-node --vary fanout=2,4,8 --vary wait=50,100 -- {{fanout}} {{wait}}
+  swelkie compare --builtin hub-acked --builtin flood-retry --node-count 5,25 --loss 0%,20%
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
 To tune your node for a challenge, name the challenge. Its test supplies the conditions and the
-limits, and the winner must also pass its other tests and ten fresh seeds.
+limits, and the winner must also pass its other tests and twelve fresh seeds.
+
+To compare on several networks, give --node-count, --topology, --latency, --loss or --rate a list.
 
 If you name no suite, every contender gets the workload below, which has no limits. To change it,
 pass any option that `swelkie test --help` lists, such as --time-limit 5.
 
 {scoreboard}
 Exit status: 0 every run is valid, 1 a contender lost a value, missed a limit or failed, 2 unknown
-or incomplete, 254 usage error, 255 internal error, 130 or 143 interrupted."
+or incomplete, 254 usage error, 255 internal error, 130 or 143 interrupted. Once --vary has a
+confirmed winner, the lost values and missed limits of the other contenders do not count."
     )
 }
 
@@ -102,7 +111,7 @@ fn overridden_keys() -> Vec<Key> {
     mut_arg(Key::Builtin.name(), |argument| argument.help("Add a built-in node, such as flood or flood-retry:retry=50ms (repeatable; see `swelkie list nodes`)")),
     mut_arg(Key::Assert.name(), |argument| argument.help("Name the cheapest contender that meets this limit, such as 'broadcast.propagation.time-to-all.max < 600ms' (repeatable)")),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
-    mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
+    mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if --vary has limits to meet or a contender is not simulated]")),
 )]
 pub(crate) struct CompareArguments {
     /// A challenge such as glomers/3d, or a suite file. Its first test with limits supplies the
@@ -129,6 +138,8 @@ pub(crate) struct CompareArguments {
     live: bool,
     #[command(flatten)]
     test: TestArguments,
+    #[command(flatten)]
+    networks: NetworkFlags,
     /// Sort the table by msgs (messages), median or max (latency), bytes, or lost (lost values)
     #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs")]
     #[arg(value_parser = metric_parser(), hide_possible_values = true)]
@@ -296,8 +307,14 @@ impl Comparison {
 }
 
 impl CompareArguments {
-    /// Plans a test for each contender.
+    /// Plans a test for each contender and network.
     fn plan(&self, harness: &Harness) -> Result<Comparison> {
+        if let (Some(_), Some((key, _))) = (&self.suite, self.networks.lists().next()) {
+            bail_usage!(
+                "{key} has several values, but the conditions of a suite or a challenge are fixed\n\
+                 help: pass one value, or leave out the suite and set your limits with --assert"
+            );
+        }
         let template = match &self.suite {
             Some(path) => Some(Template::load(path, self.only.as_ref())?),
             None => None,
@@ -307,8 +324,33 @@ impl CompareArguments {
             flags.spec = flags.spec.or(&project::node(&flags.spec)?);
         }
 
-        let shared = self.shared_spec(template.as_ref(), &flags);
-        let mut base_spec = self.test.runner.with_seed(&shared)?;
+        let given = flags.spec.clone();
+        let mut tests: Vec<TestCase> = Vec::new();
+        for network in self.networks.apply(&given) {
+            let (network, spec) = network?;
+            flags.spec = spec;
+            let mut shared = self.shared_spec(template.as_ref(), &flags);
+            // All networks get the seed of the first, which may have been chosen at random.
+            shared.seed = tests.first().map_or(shared.seed, |first| first.spec.seed);
+            tests.extend(self.plan_network(&shared, &network, harness)?);
+        }
+
+        let name = template.as_ref().map_or("compare", Template::name);
+        Ok(Comparison {
+            suite: Suite::new(name, tests, &self.test.runner),
+            template,
+            flags,
+        })
+    }
+
+    /// Plans a test for each contender. The `shared` options include the conditions of `network`.
+    fn plan_network(
+        &self,
+        shared: &RunSpec,
+        network: &[Setting],
+        harness: &Harness,
+    ) -> Result<Vec<TestCase>> {
+        let mut base_spec = self.test.runner.with_seed(shared)?;
         let seed = base_spec.seed().0;
         // Run to the end even after a violation, so that every node is measured over the same load.
         base_spec.run_to_end = Some(true);
@@ -338,12 +380,24 @@ impl CompareArguments {
         // Every contender gets the same seeds, so a single live contender lowers the default to one
         // run for all of them.
         let is_simulated = contenders.iter().all(|contender| contender.spec.sim());
-        let default_runs = if is_simulated { SIMULATED_RUNS } else { 1 };
+        // One run tells which settings are worth confirming. A merge of shards confirms none.
+        let is_tuning = !self.vary.is_empty()
+            && !shared.assertions().is_empty()
+            && self.test.runner.shard.is_none();
+        let default_runs = if is_simulated && !is_tuning {
+            SIMULATED_RUNS
+        } else {
+            1
+        };
         let seeds = self
             .test
             .sweep_seeds(seed, default_runs)
             .unwrap_or(Seeds::List(vec![seed]));
-        vary::check_run_count(&contenders, seeds.count().unwrap_or_default())?;
+        vary::check_run_count(
+            &contenders,
+            seeds.count().unwrap_or(1),
+            self.networks.count(),
+        )?;
 
         let mut tests = Vec::new();
         let mut plans = Vec::new();
@@ -387,9 +441,13 @@ impl CompareArguments {
             };
             test.settings.clone_from(&contender.settings);
             test.varied_node.clone_from(&contender.varied_node);
-            // Take the name from the plan, so that it shows any parameter that planning has added,
-            // such as `among=neighbors`.
-            if let Some(node) = &plan.spec().builtin {
+            if !network.is_empty() {
+                test.name = format!("{name} ({})", describe_network(network));
+                test.contender = Some(name.clone());
+                test.network = network.to_vec();
+            } else if let Some(node) = &plan.spec().builtin {
+                // Take the name from the plan, so that it shows any parameter that planning has
+                // added, such as `among=neighbors`.
                 test.name.clone_from(node);
             }
             tests.push(test);
@@ -397,13 +455,8 @@ impl CompareArguments {
         }
         check_distinct_names(&contenders, &tests)?;
         check_same_workload(&contenders, &plans)?;
-
-        let name = template.as_ref().map_or("compare", Template::name);
-        Ok(Comparison {
-            suite: Suite::new(name, tests, &self.test.runner),
-            template,
-            flags,
-        })
+        check_effect(network, &plans)?;
+        Ok(tests)
     }
 
     /// Returns `true` if the command line names a node to compare.
@@ -532,7 +585,7 @@ fn check_distinct_names(contenders: &[Contender], tests: &[TestCase]) -> Result<
 ///
 /// A built-in node may define its own hierarchy of teams. With `--sensitivities`, that changes
 /// which nodes each value is meant for.
-fn check_same_workload(contenders: &[Contender], plans: &[swelkie::internal::Plan]) -> Result<()> {
+fn check_same_workload(contenders: &[Contender], plans: &[Plan]) -> Result<()> {
     let expected = plans[0].labels();
     for (contender, plan) in contenders.iter().zip(plans) {
         if plan.labels() != expected {
@@ -544,6 +597,23 @@ fn check_same_workload(contenders: &[Contender], plans: &[swelkie::internal::Pla
                 describe(expected),
                 describe(plan.labels()),
             );
+        }
+    }
+    Ok(())
+}
+
+/// Checks that each condition of `network` applies to at least one of `plans`. The results would
+/// otherwise be labeled with a condition that they did not test.
+fn check_effect(network: &[Setting], plans: &[Plan]) -> Result<()> {
+    for Setting { parameter, .. } in network {
+        let objections = plans.iter().map(|plan| {
+            let mut warnings = plan.warnings().iter();
+            warnings.find(|each| {
+                each.kind == WarningKind::Option && each.subject.as_ref() == Some(parameter)
+            })
+        });
+        if let Some([first, ..]) = objections.collect::<Option<Vec<_>>>().as_deref() {
+            bail_usage!("{}\nhelp: leave out the list", safe(&first.text));
         }
     }
     Ok(())

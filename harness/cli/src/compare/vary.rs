@@ -103,15 +103,18 @@ pub(super) fn expand(
     Ok(expanded)
 }
 
-/// Refuses to run each of the `contenders` that `--vary` has created with too many `seeds`.
-pub(super) fn check_run_count(contenders: &[Contender], seeds: u64) -> Result<()> {
-    let runs = seeds.saturating_mul(contenders.len() as u64);
-    if runs > MAX_RUNS && contenders.iter().any(|each| !each.settings.is_empty()) {
+/// Refuses to run each of `contenders` with too many `seeds`, if `--vary` or a list of `networks` has
+/// multiplied them.
+pub(super) fn check_run_count(contenders: &[Contender], seeds: u64, networks: u64) -> Result<()> {
+    let each = seeds.saturating_mul(networks);
+    let runs = each.saturating_mul(contenders.len() as u64);
+    let is_multiplied = networks > 1 || contenders.iter().any(|each| !each.settings.is_empty());
+    if runs > MAX_RUNS && is_multiplied {
         bail_usage!(
-            "--vary would need {} runs, {} for each contender, but the limit is {}\n\
+            "the comparison would need {} runs, {} for each contender, but the limit is {}\n\
              help: list fewer values, or run fewer seeds",
             grouped(runs),
-            grouped(seeds),
+            grouped(each),
             grouped(MAX_RUNS)
         );
     }

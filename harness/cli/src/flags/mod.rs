@@ -93,10 +93,11 @@ pub(crate) fn parse_spec(
     Ok(spec)
 }
 
-/// Returns the values of a flag. The result is empty if the flag was not given.
+/// Returns the values of a flag. The result is empty if the flag was not given, or if the command has
+/// replaced its parser, as `compare` does to take a list.
 fn given_texts(matches: &ArgMatches, key: Key) -> Vec<OsString> {
-    let texts = matches.get_many::<OsString>(key.name());
-    texts.unwrap_or_default().cloned().collect()
+    let texts = matches.try_get_many::<OsString>(key.name());
+    texts.ok().flatten().unwrap_or_default().cloned().collect()
 }
 
 fn to_name(text: &OsStr) -> String {
@@ -204,7 +205,8 @@ impl TypedValueParser for NodeParser {
 #[derive(Clone)]
 struct OptionParser(Key);
 
-fn validate(key: Key, text: OsString) -> Result<OsString, ValueError> {
+/// Returns `text` if it is a valid value of the option `key`.
+pub(crate) fn validate(key: Key, text: OsString) -> Result<OsString, ValueError> {
     RunSpec::default().parse_option(key, std::slice::from_ref(&text))?;
     names::check(key, &text.to_string_lossy())?;
     Ok(text)

@@ -406,7 +406,7 @@ fn contender_that_loses_a_few_values_does_not_win_within_the_limits() {
         "compare --time-limit 2 --node-count 9 --seed 1 --builtin sample --topology total \
          --vary fanout=4,8 --assert 'broadcast.stable-latency.p50 < 600ms' --no-store",
     );
-    let expected = "The choice is sample:fanout=8, because the others are ruled out.";
+    let expected = "The choice is sample:fanout=8, which passed";
     assert!(comparison.stdout.starts_with(expected), "{comparison}");
 }
 

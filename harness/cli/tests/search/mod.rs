@@ -7,6 +7,7 @@ mod invariants;
 mod lab;
 mod merge;
 mod minimized;
+mod networks;
 mod profile;
 mod random_options;
 mod regressions;

@@ -245,16 +245,12 @@ fn suite_supplies_the_limits_and_confirms_the_winner() {
     let project = with_test("seeds = 2");
     let comparison = project.run(SWEEP);
     let answer = answer(&comparison);
-    assert!(
-        answer[0].starts_with("hub:down=200ms was the cheapest"),
-        "{comparison}"
-    );
     assert_eq!(
-        answer[2],
-        "hub:down=200ms passed all 16 runs: 3 in the comparison, 3 in the suite's other tests, \
-         and 10 with fresh seeds."
+        answer[0],
+        "The choice is hub:down=200ms, which passed all 16 runs: 1 in the comparison, 3 in the \
+         suite's other tests, and 12 with fresh seeds."
     );
-    for seed in [4, 13] {
+    for seed in [2, 13] {
         assert!(
             comparison
                 .stderr
@@ -309,13 +305,13 @@ fn setting_that_fails_later_gives_way_to_the_next() {
         answer.starts_with("The choice is hub:down=20ms,"),
         "{answer}"
     );
-    let failure = "hub:down=200ms, in the test `extra` with seed 4";
+    let failure = "hub:down=200ms, in the test `extra` with seed 2";
     assert!(
         comparison.fact("failed later").starts_with(failure),
         "{comparison}"
     );
     assert!(
-        comparison.stdout.contains("  failed later  "),
+        comparison.stdout.contains("  failed later (extra)  "),
         "{comparison}"
     );
     assert!(project.read("junit.xml").contains("extra · "));
@@ -370,7 +366,7 @@ fn three_failures_leave_no_winner() {
         answer[0],
         "No setting is recommended, because the best 3 failed in further runs."
     );
-    let failures = comparison.stdout.matches("`extra` with seed 4: lost");
+    let failures = comparison.stdout.matches("`extra` with seed 2: lost");
     assert_eq!(failures.count(), 3, "{comparison}");
 }
 
@@ -397,4 +393,59 @@ fn challenge_supplies_its_timing_and_its_limits() {
     let spec = &json["tests"][0]["spec"];
     assert_eq!(spec["maelstrom-timing"], true);
     assert_eq!(spec["assert"][0], "net.servers.msgs-per-op < 30");
+}
+
+/// A sweep in which the slower settings meet the limit with the first seed, but not with all others.
+const MARGINAL: &str = "compare --builtin hub --topology total --node-count 2 --time-limit 1 \
+                        --recovery 2 --rate 10 --seed 2 --vary down=100ms,310ms,320ms,330ms,340ms \
+                        --assert broadcast.propagation.time-to-all.median<300ms";
+
+#[test]
+fn sweep_with_a_confirmed_setting_succeeds() {
+    let project = with_test("");
+    let comparison = project.run(&format!(
+        "{SWEEP} --builtin broken-never-gossip --junit junit.xml"
+    ));
+    assert_eq!(comparison.status, 0, "{comparison}");
+    let junit = project.read("junit.xml");
+    assert!(junit.contains(r#"failures="0" errors="0""#), "{junit}");
+    assert!(!junit.contains("<failure"), "{junit}");
+
+    // Neither a crash nor a winner that is not one of the settings is excused.
+    let crashed = project.run(&format!("{SWEEP} --contender dead=false --no-store"));
+    assert!(crashed.stdout.contains("  winner  "), "{crashed}");
+    let unvaried = project.run(
+        "compare ci.toml --builtin hub --builtin flood --seed 1 --vary down=900ms,950ms --no-store",
+    );
+    assert!(
+        unvaried.stdout.starts_with("The choice is flood,"),
+        "{unvaried}"
+    );
+    assert_eq!([crashed.status, unvaried.status], [1, 1]);
+}
+
+#[test]
+fn settings_that_were_lucky_give_way_however_many_they_are() {
+    let project = Project::new();
+    let [serial, parallel] =
+        [1, 4].map(|jobs| project.run(&format!("{MARGINAL} --no-store --jobs {jobs}")));
+    assert_eq!(serial.stdout, parallel.stdout);
+    assert_eq!(serial.status, 0, "{serial}");
+
+    let expected = "The choice is hub:down=100ms, which passed all 17 runs: 1 in the comparison and \
+                    16 with fresh seeds.";
+    assert_eq!(answer(&serial)[0], expected, "{serial}");
+
+    // The last column has the worst run, which for these settings had a fresh seed.
+    for row in serial
+        .stdout
+        .lines()
+        .filter(|row| row.contains("  failed later  "))
+    {
+        let worst = row.trim_end_matches(" ms").rsplit(' ').next().unwrap();
+        assert!(
+            worst.replace(',', "").parse::<f64>().unwrap() >= 300.0,
+            "{serial}"
+        );
+    }
 }

@@ -62,7 +62,7 @@ pub use baseline::{
 };
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
-pub use compare::{Confirmation, Ranking, RankingKind, RankingMetric, Setting};
+pub use compare::{Confirmation, Ranking, RankingKind, RankingMetric, Setting, describe_network};
 pub use expect::Expectation;
 pub(crate) use file::regression_test;
 pub use file::{SuiteFile, SuiteTest, schema};
@@ -149,6 +149,12 @@ pub struct TestCase {
     /// For such a contender, the name of its node without those settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub varied_node: Option<String>,
+    /// In a comparison on several networks, the conditions that tell this test's from the others.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub network: Vec<Setting>,
+    /// In such a comparison, the name of the contender, which is the same on all networks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contender: Option<String>,
 }
 
 impl TestCase {
@@ -174,7 +180,14 @@ impl TestCase {
             baseline_source: None,
             settings: Vec::new(),
             varied_node: None,
+            network: Vec::new(),
+            contender: None,
         }
+    }
+
+    /// Returns the name of the test, without its network.
+    fn contender_name(&self) -> &str {
+        self.contender.as_ref().unwrap_or(&self.name)
     }
 
     /// Returns the specification of the run with `seed`.

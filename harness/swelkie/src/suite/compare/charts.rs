@@ -1,8 +1,8 @@
-//! The charts on the page of `swelkie compare`. A sweep is plotted against its parameter, and any
-//! other comparison as a trade-off against the cost.
+//! The charts on the page of `swelkie compare`. A comparison on several networks is plotted against
+//! a condition, a sweep against its parameter, and any other as a trade-off against the cost.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools as _;
 use maud::Html;
@@ -17,13 +17,18 @@ use swelkie_report::summary::safe;
 use super::choice::beats;
 use super::contender::{Contender, Spread};
 use super::latency::{Latency, MEDIAN};
-use super::{Ranking, RankingMetric};
+use super::{Ranking, RankingMetric, describe_network};
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::{Setting, TestCase};
 
-/// The parameter of a sweep that has the most values, and against which the figures are plotted.
+/// The number of contenders above which the charts of several networks show only the winners.
+const MAX_LINES: usize = 6;
+
+/// The parameter or the condition that has the most values, and against which the figures are plotted.
 struct SweepAxis<'a> {
     name: &'a str,
+    /// Returns the parameters of a test, or its conditions.
+    settings: fn(&TestCase) -> &[Setting],
     /// Each value as the user wrote it, with its position on the axis.
     positions: Vec<(&'a str, f64)>,
     parameter: Parameter,
@@ -31,8 +36,11 @@ struct SweepAxis<'a> {
 
 impl<'a> SweepAxis<'a> {
     /// Returns the axis for `tests`, or `None` if no parameter has several values.
-    fn choose(tests: &'a [TestCase]) -> Option<SweepAxis<'a>> {
-        let settings = tests.iter().flat_map(|test| &test.settings);
+    fn choose(
+        tests: &'a [TestCase],
+        settings_of: fn(&TestCase) -> &[Setting],
+    ) -> Option<SweepAxis<'a>> {
+        let settings = tests.iter().flat_map(settings_of);
         let names = settings.clone().map(|setting| setting.parameter.as_str());
         let parameters = names.unique().map(|name| {
             let own = settings.clone().filter(|setting| setting.parameter == name);
@@ -57,6 +65,7 @@ impl<'a> SweepAxis<'a> {
         };
         Some(SweepAxis {
             name,
+            settings: settings_of,
             positions: values.into_iter().zip(positions).collect(),
             parameter,
         })
@@ -64,8 +73,7 @@ impl<'a> SweepAxis<'a> {
 
     /// Returns the position of `test`, or `None` if it does not take the parameter.
     fn position(&self, test: &TestCase) -> Option<f64> {
-        let setting = test
-            .settings
+        let setting = (self.settings)(test)
             .iter()
             .find(|each| each.parameter == self.name)?;
         let mut positions = self.positions.iter();
@@ -73,15 +81,21 @@ impl<'a> SweepAxis<'a> {
         Some(*position)
     }
 
-    /// Returns the name of the line that `test` belongs to: its node, and its other settings.
+    /// Returns the settings of `test` that are not on this axis.
+    fn others<'t>(&self, test: &'t TestCase) -> Vec<&'t Setting> {
+        let settings = (self.settings)(test).iter();
+        settings
+            .filter(|each| each.parameter != self.name)
+            .collect()
+    }
+
+    /// Returns the name of the line that `test` belongs to: its contender, without the parameter on
+    /// this axis.
     fn line_name(&self, test: &TestCase) -> String {
-        if test.settings.is_empty() {
-            return short(&test.name);
+        if test.settings.is_empty() || !test.network.is_empty() {
+            return short(test.contender_name());
         }
-        let others = test
-            .settings
-            .iter()
-            .filter(|each| each.parameter != self.name);
+        let others = self.others(test).into_iter();
         let others = others.map(|Setting { parameter, value }| format!("{parameter}={value}"));
         let parts = test.varied_node.iter().cloned().chain(others);
         parts.map(short).join(", ")
@@ -119,22 +133,48 @@ fn unit_of(limit: Limit) -> (&'static str, f64) {
 impl Ranking<'_> {
     /// Renders the charts of the page.
     pub(super) fn charts(&self) -> Vec<Html> {
-        match SweepAxis::choose(self.results.suite) {
-            Some(axis) => panels::figures(&axis.parameter, &self.panels(&axis)),
-            None => tradeoff::figures(&self.tradeoffs()),
+        // Keep the order of the command line, so that a line has the same color in all panels.
+        let mut tests: Vec<&TestCase> = self.results.suite.iter().collect();
+        let Some(axis) = SweepAxis::choose(self.results.suite, |test| &test.network) else {
+            return match SweepAxis::choose(self.results.suite, |test| &test.settings) {
+                Some(axis) => panels::figures(&axis.parameter, &self.panels(&axis, &tests)),
+                None => tradeoff::figures(&self.tradeoffs()),
+            };
+        };
+
+        if self.networks().any(|nodes| nodes.len() > MAX_LINES) {
+            let best = self
+                .choices()
+                .map(|choice| self.chosen(&choice).unwrap_or(&choice.nodes[0]));
+            let names: BTreeSet<&str> = best.map(|node| node.test.contender_name()).collect();
+            tests.retain(|test| names.contains(test.contender_name()));
         }
+
+        let mut panels = Vec::new();
+        for others in tests.iter().map(|test| axis.others(test)).unique() {
+            let mut own = tests.clone();
+            own.retain(|test| axis.others(test) == others);
+            for mut panel in self.panels(&axis, &own) {
+                if !others.is_empty() {
+                    panel.title += &format!(" ({})", safe(&describe_network(others.clone())));
+                }
+                panels.push(panel);
+            }
+        }
+        panels::figures(&axis.parameter, &panels)
     }
 
-    /// Returns a panel for the cost, and one for each limit. Without limits, the second panel shows
-    /// the metric that is weighed against the cost.
-    fn panels(&self, axis: &SweepAxis) -> Vec<Panel> {
+    /// Returns a panel for the cost of `tests`, and one for each limit. Unless there is a limit on a
+    /// time, another panel shows the metric that is weighed against the cost.
+    fn panels(&self, axis: &SweepAxis, tests: &[&TestCase]) -> Vec<Panel> {
         let mut panels = vec![Panel {
             title: "Cost".to_owned(),
             y_label: self.cost_unit().to_owned(),
-            lines: self.lines(axis, 1.0, Contender::cost),
+            lines: self.lines(axis, tests, 1.0, Contender::cost),
             limit: None,
         }];
 
+        let mut has_time = false;
         for metric in self.limits() {
             let Some(limit) = metric.limit else { continue };
             let (unit, scale) = unit_of(limit);
@@ -142,18 +182,19 @@ impl Ranking<'_> {
                 Operand::Plain(number) | Operand::Percent(number) => number * scale,
                 Operand::Time(nanos) => Metric::Duration(nanos as u64).as_f64(),
             };
+            has_time |= matches!(limit.operand(), Operand::Time(_));
             let name = label(&metric.name);
             panels.push(Panel {
                 title: format!("Limit on {name}, in the worst run"),
                 y_label: format!("{name}{unit}"),
-                lines: self.lines(axis, scale, |node| {
-                    Spread::of([metric.worst(node.runs)?.value].into_iter())
+                lines: self.lines(axis, tests, scale, |node| {
+                    Spread::of([node.worst(&metric)?.value].into_iter())
                 }),
                 limit: Some((format!("limit {}", format_limit(limit)), height)),
             });
         }
-        if panels.len() == 1 {
-            let metric = self.choice().second_metric;
+        if let Some(choice) = self.choices().next().filter(|_| !has_time) {
+            let metric = choice.second_metric;
             let (title, unit) = if metric.is_latency() {
                 ("Latency", " in ms")
             } else {
@@ -162,7 +203,7 @@ impl Ranking<'_> {
             panels.push(Panel {
                 title: title.to_owned(),
                 y_label: format!("{}{unit}", metric.noun(self.latency)),
-                lines: self.lines(axis, 1.0, |node| node.measure(metric)),
+                lines: self.lines(axis, tests, 1.0, |node| node.measure(metric)),
                 limit: None,
             });
         }
@@ -171,7 +212,7 @@ impl Ranking<'_> {
             panels.push(Panel {
                 title: "Reliability".to_owned(),
                 y_label: "% of values that reached all nodes".to_owned(),
-                lines: self.lines(axis, 100.0, Contender::reach),
+                lines: self.lines(axis, tests, 100.0, Contender::reach),
                 limit: None,
             });
         }
@@ -182,17 +223,19 @@ impl Ranking<'_> {
     fn lines<'r>(
         &'r self,
         axis: &SweepAxis,
+        tests: &[&TestCase],
         scale: f64,
         figure: impl Fn(&'r Contender<'r>) -> Option<Spread>,
     ) -> Vec<Line> {
         let mut measurements = BTreeMap::<String, Vec<Measurement>>::new();
         // Leave out the contenders that failed or have no verdict. One that crashed early would
         // look cheap.
-        for node in self
+        let names: BTreeSet<&String> = tests.iter().map(|test| &test.name).collect();
+        let nodes = self
             .contenders
             .iter()
-            .filter(|node| node.outcome.is_comparable())
-        {
+            .filter(|node| names.contains(&node.test.name));
+        for node in nodes.filter(|node| node.outcome.is_comparable()) {
             let Some(spread) = figure(node).filter(|spread| spread.is_known()) else {
                 continue;
             };
@@ -200,10 +243,12 @@ impl Ranking<'_> {
             // Plot a range at its upper end, which must meet a limit, if it has one.
             let [low, high] = spread.mean.ends();
             let y = if high.is_finite() { high } else { low };
-            let standing = if self.is_winner(node) {
+            let standing = if node.is_winner() {
                 Standing::Winner
-            } else if self.is_rejected(node) {
+            } else if node.is_rejected() {
                 Standing::Rejected
+            } else if !node.meets_limits {
+                Standing::Missed
             } else {
                 Standing::Other
             };
@@ -217,8 +262,7 @@ impl Ranking<'_> {
             });
         }
 
-        // Keep the order of the command line, which is the same for all panels.
-        let names = self.results.suite.iter().map(|test| axis.line_name(test));
+        let names = tests.iter().map(|test| axis.line_name(test));
         let lines = names.unique().map(|name| Line {
             measurements: measurements.remove(&name).unwrap_or_default(),
             name,
@@ -277,7 +321,7 @@ impl Ranking<'_> {
         // look cheap.
         let nodes = self.contenders.iter();
         let measured = nodes.filter(|node| node.outcome.is_comparable());
-        let can_win = |node: &Contender| node.meets_limits && !self.is_rejected(node);
+        let can_win = |node: &Contender| node.meets_limits && !node.is_rejected();
         let rivals = measured.clone().filter(|node| can_win(node));
 
         let point = |node: &Contender| {

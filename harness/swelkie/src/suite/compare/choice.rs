@@ -3,8 +3,10 @@
 
 use std::cmp::Ordering;
 
+use itertools::Itertools as _;
+
 use super::contender::{Contender, ContenderOutcome};
-use super::{Ranking, RankingMetric};
+use super::{Ranking, RankingKind, RankingMetric};
 use crate::suite::judge::{MIN_CHANGE, Sample};
 
 /// The factor by which a contender may be worse by one metric, if chance explains that, and still
@@ -112,8 +114,10 @@ pub(super) fn beats(first: &Contender, second: &Contender, metric: RankingMetric
                 .any(|&metric| first.is_better(second, metric)))
 }
 
-/// The contenders from which the answer of a comparison is chosen.
+/// The contenders on one network, from which the answer for that network is chosen.
 pub(super) struct Choice<'r, 'a> {
+    /// All of them.
+    pub nodes: &'r [Contender<'a>],
     /// The most reliable contenders.
     pub reliable: Vec<&'r Contender<'a>>,
     /// Those of them that can win.
@@ -137,17 +141,17 @@ pub(super) enum Shortfall {
     MissedLimit,
 }
 
-impl<'a> Ranking<'a> {
+impl Choice<'_, '_> {
     /// Returns the reason why `node` cannot win, unless it can, or has failed or lacks a verdict.
-    pub(super) fn shortfall(&self, node: &Contender, choice: &Choice) -> Option<Shortfall> {
-        if !node.outcome.is_comparable() || node.is_among(&choice.eligible) {
+    pub(super) fn shortfall(&self, node: &Contender) -> Option<Shortfall> {
+        if !node.outcome.is_comparable() || node.is_among(&self.eligible) {
             return None;
         }
 
-        let rivals = self.contenders.iter();
+        let rivals = self.nodes.iter();
         let mut rivals = rivals.filter(|rival| rival.outcome.is_comparable());
-        let is_reliable = node.is_among(&choice.reliable);
-        Some(if self.is_rejected(node) {
+        let is_reliable = node.is_among(&self.reliable);
+        Some(if node.is_rejected() {
             Shortfall::FailedLater
         } else if is_reliable && !node.meets_limits {
             Shortfall::MissedLimit
@@ -162,13 +166,46 @@ impl<'a> Ranking<'a> {
             Shortfall::FewerOperations
         })
     }
+}
 
-    pub(super) fn choice(&self) -> Choice<'_, 'a> {
+impl<'a> Ranking<'a> {
+    /// Iterates over the contenders of each network. Only those on the same one are rivals.
+    pub(super) fn networks(&self) -> impl Iterator<Item = &[Contender<'a>]> {
+        self.contenders
+            .chunk_by(|a, b| a.test.network == b.test.network)
+    }
+
+    /// Iterates over the choice on each network.
+    pub(super) fn choices(&self) -> impl Iterator<Item = Choice<'_, 'a>> {
+        self.networks().map(|nodes| self.choice(nodes))
+    }
+
+    /// Returns the one valid contender that the runs show to be the best of `choice`, if there is one.
+    pub(super) fn chosen<'r>(&self, choice: &Choice<'r, 'a>) -> Option<&'r Contender<'a>> {
+        let best = *choice
+            .eligible
+            .first()
+            .filter(|_| self.kind == RankingKind::Comparison)?;
+        let mut rivals = choice.eligible[1..].iter();
+        let chosen = if self.confirms_winner {
+            choice.candidate.filter(|node| node.is_winner())
+        } else if self.has_limits() && rivals.len() > 0 {
+            let leaders = leaders(&choice.eligible, self.cost_metric());
+            leaders.into_iter().exactly_one().ok()
+        } else {
+            rivals
+                .all(|rival| beats(best, rival, choice.second_metric))
+                .then_some(best)
+        };
+        chosen.filter(|node| node.outcome == ContenderOutcome::Passed)
+    }
+
+    fn choice<'r>(&self, nodes: &'r [Contender<'a>]) -> Choice<'r, 'a> {
         // Judge reliability before the limits. Losing values or refusing requests would otherwise
         // be a way to meet a limit, and to win.
-        let reliable = most_reliable(&self.contenders);
+        let reliable = most_reliable(nodes);
         let mut eligible = reliable.clone();
-        eligible.retain(|node| node.meets_limits && !self.is_rejected(node));
+        eligible.retain(|node| node.meets_limits && !node.is_rejected());
 
         // The user is choosing a node that should pass a test, so prefer a valid one to one that
         // loses values, even if it loses too few to be less reliable.
@@ -204,6 +241,7 @@ impl<'a> Ranking<'a> {
         };
 
         Choice {
+            nodes,
             candidate,
             reliable,
             eligible,

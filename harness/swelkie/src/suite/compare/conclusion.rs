@@ -12,9 +12,12 @@ use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::choice::{Choice, Shortfall, cheapest, leaders};
 use super::contender::{Contender, ContenderOutcome};
-use super::display::format_run_counts;
+use super::display::format_counts;
 use super::latency::{MAX, MEDIAN};
-use super::{Latency, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
+use super::{
+    Confirmation, Latency, Ranking, RankingKind, RankingMetric, Tolerance, describe_network,
+    registry_entry,
+};
 use crate::suite::Counts;
 use crate::suite::scorecard::{format_limit, label};
 
@@ -47,35 +50,62 @@ pub(super) struct Conclusion {
 impl Ranking<'_> {
     /// Returns the summary of the table. It is empty if no run was completed.
     pub(super) fn conclusion(&self) -> Conclusion {
-        let nodes: Vec<&Contender> = self.contenders.iter().collect();
-        let counts = nodes
+        let counts = self
+            .contenders
             .iter()
             .map(|node| Counts::from_runs(node.runs).completed());
         let Some(runs) = counts.filter(|&count| count > 0).min() else {
             return Conclusion::default();
         };
 
-        let mut writer = Writer {
-            ranking: self,
-            choice: &self.choice(),
-            has_ties: false,
-        };
-        let recommendations = match self.kind {
-            RankingKind::Survey => writer.recommend(&nodes),
-            RankingKind::Comparison => None,
-        };
-        let sentences = recommendations.unwrap_or_else(|| writer.compare());
+        let choices: Vec<Choice> = self.choices().collect();
+        let mut has_ties = false;
+        let mut sentences = Vec::new();
+        for choice in &choices {
+            let mut writer = Writer {
+                ranking: self,
+                choice,
+                has_ties: false,
+            };
+            let recommendations = match self.kind {
+                RankingKind::Survey => writer.recommend(),
+                RankingKind::Comparison => None,
+            };
+            let own = recommendations.unwrap_or_else(|| writer.compare());
+            has_ties |= writer.has_ties;
+
+            // One of several networks gets only a line with its answer.
+            let network = describe_network(&choice.nodes[0].test.network);
+            match self.chosen(choice) {
+                _ if network.is_empty() => sentences = own,
+                Some(node) => sentences.push(format!(
+                    "{network}: The choice is {}.",
+                    writer.names(&[node])
+                )),
+                None => sentences.extend(own.first().map(|answer| format!("{network}: {answer}"))),
+            }
+        }
+
+        let names = choices
+            .iter()
+            .map(|choice| Some(self.chosen(choice)?.test.contender_name()));
+        if let (Ok(Some(name)), 2..) = ({ names }.all_equal_value(), choices.len()) {
+            sentences = vec![format!(
+                "The choice is {name} on all {} networks.",
+                choices.len()
+            )];
+        }
 
         let more = format!(
             "pass --stress-count {}",
             SUGGESTED_RUNS.max(runs * MORE_RUNS)
         );
-        let advice = if runs == 1 && nodes.len() > 1 {
+        // In a sweep with limits, the confirmation takes the place of more runs.
+        let is_tuning = self.is_varied && self.has_limits();
+        let advice = if runs == 1 && choices[0].nodes.len() > 1 && !is_tuning {
             Some(format!("{more} to see how much the results vary"))
         } else {
-            writer
-                .has_ties
-                .then(|| format!("{more} to tell the contenders apart"))
+            has_ties.then(|| format!("{more} to tell the contenders apart"))
         };
         Conclusion { sentences, advice }
     }
@@ -96,24 +126,13 @@ impl Writer<'_> {
 
     /// Returns the sentences about a comparison of chosen contenders.
     fn compare(&mut self) -> Vec<String> {
-        let ranking = self.ranking;
         let mut sentences = Vec::from_iter(self.explain_no_winner());
         // The best of the rest has not been confirmed, so do not name it.
-        if ranking.has_given_up() || self.choice.eligible.is_empty() {
+        if self.choice.has_given_up() || self.choice.eligible.is_empty() {
             return sentences;
         }
 
         sentences.extend(self.choose());
-        for node in ranking
-            .contenders
-            .iter()
-            .filter(|node| ranking.is_winner(node))
-        {
-            let runs = ranking
-                .confirmation(node)
-                .map(|each| each.describe_pass(node));
-            sentences.extend(runs.map(|runs| format!("{} {runs}.", self.names(&[node]))));
-        }
         if self.choice.unbeaten.len() > 1 && self.choice.candidate.is_none() {
             sentences.push(
                 "No further runs have confirmed this. To get one confirmed setting, add a limit \
@@ -131,9 +150,24 @@ impl Writer<'_> {
         let Choice {
             eligible, unbeaten, ..
         } = self.choice;
+        // A winner has shown that it passes, but its few runs in the comparison cannot show that it
+        // is the cheapest.
+        if let Some(winner) = self.choice.candidate.filter(|node| node.is_winner())
+            && let Some(confirmation) = &winner.confirmation
+        {
+            let name = self.names(&[winner]);
+            return vec![
+                format!(
+                    "The choice is {name}, which {}.",
+                    confirmation.describe_pass(winner)
+                ),
+                self.describe_achievement("It", winner),
+            ];
+        }
+
         let names = self.names(eligible);
-        let is_alone = ranking.contenders.len() == 1;
-        let has_others = eligible.len() < ranking.contenders.len();
+        let is_alone = self.choice.nodes.len() == 1;
+        let has_others = eligible.len() < self.choice.nodes.len();
         match eligible[..] {
             [only] if is_alone => vec![self.describe_achievement(&names, only)],
             // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
@@ -162,9 +196,9 @@ impl Writer<'_> {
     /// Says why nothing is recommended, although there was a candidate.
     fn explain_no_winner(&self) -> Option<String> {
         let ranking = self.ranking;
-        let has_no_rest = self.choice.eligible.is_empty() && ranking.rejected_count() > 0;
+        let has_no_rest = self.choice.eligible.is_empty() && self.choice.rejected_count() > 0;
         let reason = match self.choice.candidate {
-            _ if ranking.has_given_up() || has_no_rest => match ranking.rejected_count() {
+            _ if self.choice.has_given_up() || has_no_rest => match self.choice.rejected_count() {
                 1 => "the best one failed in further runs".to_owned(),
                 count => format!("the best {count} failed in further runs"),
             },
@@ -173,11 +207,11 @@ impl Writer<'_> {
                 return Some(format!("None of the {} met the limits.", self.contenders()));
             }
             None => return None,
-            Some(node) if ranking.is_winner(node) => return None,
+            Some(node) if node.is_winner() => return None,
             Some(node) if node.outcome == ContenderOutcome::LostValues => {
                 "the best one lost values".to_owned()
             }
-            Some(node) if !ranking.is_complete() || ranking.confirmation(node).is_some() => {
+            Some(node) if !ranking.is_complete() || node.confirmation.is_some() => {
                 "not all runs have finished".to_owned()
             }
             Some(_) if ranking.results.exit_status.is_interrupted() => {
@@ -195,10 +229,10 @@ impl Writer<'_> {
 
     /// Returns the words for the contenders that the limits were applied to.
     fn contenders(&self) -> &'static str {
-        let mut nodes = self.ranking.contenders.iter();
+        let mut nodes = self.choice.nodes.iter();
         if nodes.all(|node| {
             node.is_among(&self.choice.eligible)
-                || self.ranking.shortfall(node, self.choice) == Some(Shortfall::MissedLimit)
+                || self.choice.shortfall(node) == Some(Shortfall::MissedLimit)
         }) {
             "contenders"
         } else {
@@ -216,7 +250,7 @@ impl Writer<'_> {
             ranking.names(unbeaten, MAX_UNBEATEN),
             self.choice.second_metric.noun(ranking.latency)
         );
-        if self.choice.eligible.len() < ranking.contenders.len() {
+        if self.choice.eligible.len() < self.choice.nodes.len() {
             claim += " among the most reliable contenders";
         }
 
@@ -338,7 +372,7 @@ impl Writer<'_> {
         if !limits.is_empty() {
             let mut figures = limits.iter().filter_map(|metric| {
                 let limit = metric.limit?;
-                let worst = limit.format_measured(metric.worst(node.runs)?.value);
+                let worst = limit.format_measured(node.worst(metric)?.value);
                 Some(format!(
                     "{} {worst} (limit {})",
                     label(&metric.name),
@@ -354,8 +388,8 @@ impl Writer<'_> {
     /// but has lost values.
     fn describe_cheaper_loser(&self) -> Option<String> {
         let rival = cheapest(&self.choice.eligible, RankingMetric::Messages)?;
-        let node = self.ranking.contenders.iter().find(|node| {
-            self.ranking.shortfall(node, self.choice) == Some(Shortfall::LostValues)
+        let node = self.choice.nodes.iter().find(|node| {
+            self.choice.shortfall(node) == Some(Shortfall::LostValues)
                 && node.is_lower(rival, RankingMetric::Messages)
         })?;
         Some(format!(
@@ -366,10 +400,10 @@ impl Writer<'_> {
         ))
     }
 
-    /// Recommends the [`FIRST_CHOICE`], and the `strategies` that improve on it. Returns `None` if the
+    /// Recommends the [`FIRST_CHOICE`], and the strategies that improve on it. Returns `None` if the
     /// first choice has not passed.
-    fn recommend(&mut self, strategies: &[&Contender]) -> Option<Vec<String>> {
-        let mut candidates = strategies.to_vec();
+    fn recommend(&mut self) -> Option<Vec<String>> {
+        let mut candidates = Vec::from_iter(self.choice.nodes);
         candidates.retain(|node| {
             node.outcome == ContenderOutcome::Passed
                 && node.meets_limits
@@ -407,7 +441,7 @@ impl Writer<'_> {
             }
             sentences.push(format!(
                 "If it {problem}, try {}, which tolerates the same ({figures}).",
-                best.test.name
+                best.test.contender_name()
             ));
         }
         Some(sentences)
@@ -443,7 +477,16 @@ fn format_figure(node: &Contender, metric: RankingMetric) -> Option<String> {
 /// Describes the share of the values of `nodes` that reached all nodes, and the number of runs that
 /// it rests on, as the predicate of a sentence.
 fn describe_reach(nodes: &[&Contender]) -> String {
-    let runs = format_run_counts(nodes.iter().copied());
+    let counts = nodes.iter().map(|node| {
+        let fresh = node.confirmation.iter().filter(|_| node.is_winner());
+        Counts::from_runs(
+            node.runs
+                .iter()
+                .chain(fresh.flat_map(Confirmation::fresh_runs)),
+        )
+        .completed()
+    });
+    let runs = format_counts(counts, "run", "runs");
     let shares: Option<Vec<f64>> = nodes.iter().map(|node| node.reached_all()).collect();
     let range = shares.and_then(|shares| shares.into_iter().minmax().into_option());
     let Some((lowest, highest)) = range else {

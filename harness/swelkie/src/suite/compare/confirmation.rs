@@ -2,20 +2,26 @@
 //!
 //! Among many settings, the cheapest one that passed a few runs is often one that was lucky.
 
-use serde_json::{Value, json};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_store::ExitStatus;
 
 use super::Ranking;
+use super::choice::Choice;
 use super::contender::{Contender, ContenderOutcome};
-use crate::suite::{Counts, RunResult, TestCase, exit_status};
+use crate::suite::worst::{TrackedMetric, Worst};
+use crate::suite::{Counts, RunResult, TestCase};
 
-/// The number of settings that may fail their confirmation before the search for a winner ends.
+/// The number of fresh seeds with which the first candidate repeats the compared test. Each later one
+/// gets one more, because every further attempt is another chance to be lucky.
+const FRESH_SEEDS: u64 = 12;
+
+/// The number of contenders that may fail a suite's other tests before the search for a winner ends.
+/// Such a failure is probably a bug that all settings share.
 const MAX_FAILURES: usize = 3;
 
 /// The further runs of a contender that would be the winner.
 pub struct Confirmation {
-    /// The name of the contender.
+    /// The name of the contender's test.
     pub contender: String,
     /// The other tests of the suite, followed by the compared test with fresh seeds.
     pub tests: Vec<TestCase>,
@@ -35,8 +41,15 @@ impl Confirmation {
         run.describe_refusals().filter(|_| self.has_fresh_seed(run))
     }
 
-    pub(super) fn has_passed(&self) -> bool {
-        self.runs.iter().all(RunResult::passed) && self.failure().is_none()
+    /// Returns the other test of the suite that has failed, if any.
+    pub(super) fn failed_test(&self) -> Option<&TestCase> {
+        let run = self.failure().filter(|run| !self.has_fresh_seed(run))?;
+        Some(&self.tests[run.test])
+    }
+
+    /// Iterates over the runs that have the conditions of the comparison.
+    pub(super) fn fresh_runs(&self) -> impl Iterator<Item = &RunResult> {
+        self.runs.iter().filter(|run| self.has_fresh_seed(run))
     }
 
     fn has_fresh_seed(&self, run: &RunResult) -> bool {
@@ -63,8 +76,7 @@ impl Confirmation {
     pub(super) fn describe_pass(&self, node: &Contender) -> String {
         let compared = Counts::from_runs(node.runs).passed;
         let further = self.runs.len() as u64;
-        let fresh = self.runs.iter().filter(|run| self.has_fresh_seed(run));
-        let fresh = fresh.count() as u64;
+        let fresh = self.fresh_runs().count() as u64;
 
         let total = counted(compared + further, "run", "runs");
         let mut text = format!(
@@ -78,66 +90,74 @@ impl Confirmation {
     }
 }
 
+impl Contender<'_> {
+    /// Returns `true` if the contender is the confirmed winner on its network.
+    pub(super) fn is_winner(&self) -> bool {
+        let mut all = self.confirmation.iter();
+        all.any(|each| each.runs.iter().all(RunResult::passed)) && !self.is_rejected()
+    }
+
+    /// Returns `true` if the contender has failed its confirmation.
+    pub(super) fn is_rejected(&self) -> bool {
+        self.later_failure().is_some()
+    }
+
+    pub(super) fn later_failure(&self) -> Option<&RunResult> {
+        self.confirmation.as_ref()?.failure()
+    }
+
+    /// Returns `true` or `false` if the confirmation has a result.
+    pub(super) fn is_confirmed(&self) -> Option<bool> {
+        (self.is_winner() || self.is_rejected()).then(|| self.is_winner())
+    }
+
+    /// Returns the worst value of `metric` in all runs under the conditions of the comparison.
+    pub(super) fn worst(&self, metric: &TrackedMetric) -> Option<Worst> {
+        let fresh = self.confirmation.iter().flat_map(Confirmation::fresh_runs);
+        metric.worst(self.runs.iter().chain(fresh))
+    }
+}
+
+impl Choice<'_, '_> {
+    /// Returns the number of contenders that have failed their confirmation.
+    pub(super) fn rejected_count(&self) -> usize {
+        self.nodes.iter().filter(|node| node.is_rejected()).count()
+    }
+
+    pub(super) fn has_given_up(&self) -> bool {
+        let confirmations = self.nodes.iter().flat_map(|node| &node.confirmation);
+        confirmations.filter_map(Confirmation::failed_test).count() >= MAX_FAILURES
+    }
+}
+
 impl<'a> Ranking<'a> {
-    /// Returns the test of the contender that would be the winner, if it has yet to be confirmed.
+    /// Returns the test of a contender that would be the winner on its network, if one has yet to be
+    /// confirmed, and the number of fresh seeds that it must pass.
     #[must_use]
-    pub fn next_to_confirm(&self) -> Option<&'a TestCase> {
-        let candidate = self.choice().candidate?;
-        let is_open = self.is_complete()
-            && !self.has_given_up()
-            && candidate.outcome == ContenderOutcome::Passed
-            && self.confirmation(candidate).is_none();
-        is_open.then_some(candidate.test)
+    pub fn next_to_confirm(&self) -> Option<(&'a TestCase, u64)> {
+        if !self.is_complete() {
+            return None;
+        }
+        self.choices().find_map(|choice| {
+            let candidate = choice.candidate?;
+            let is_open = !choice.has_given_up()
+                && candidate.outcome == ContenderOutcome::Passed
+                && candidate.confirmation.is_none();
+            is_open.then(|| (candidate.test, FRESH_SEEDS + choice.rejected_count() as u64))
+        })
     }
 
     /// Adds the runs that [`Ranking::next_to_confirm`] asked for. `signal` has interrupted them, if
     /// there is one.
     pub fn add_confirmation(&mut self, confirmation: Confirmation, signal: Option<i32>) {
-        let mut status = exit_status(&confirmation.runs, signal);
-        if confirmation.failure().is_some() {
-            status = status.max(ExitStatus::Failure);
+        let mut nodes = self.contenders.iter_mut();
+        if let Some(node) = nodes.find(|node| node.test.name == confirmation.contender) {
+            node.confirmation = Some(confirmation);
         }
-        self.results.exit_status = self.results.exit_status.max(status);
-        self.confirmations.push(confirmation);
+        if let Some(signal) = signal {
+            self.results.exit_status = ExitStatus::interrupted(signal);
+        }
         self.sort();
-    }
-
-    /// Returns the confirmations, in the order in which they ran.
-    #[must_use]
-    pub fn confirmations(&self) -> &[Confirmation] {
-        &self.confirmations
-    }
-
-    pub(super) fn confirmation(&self, node: &Contender) -> Option<&Confirmation> {
-        let mut all = self.confirmations.iter();
-        all.find(|confirmation| confirmation.contender == node.test.name)
-    }
-
-    /// Returns `true` if `node` is the confirmed winner.
-    pub(super) fn is_winner(&self, node: &Contender) -> bool {
-        self.confirmation(node)
-            .is_some_and(Confirmation::has_passed)
-    }
-
-    /// Returns `true` if `node` has failed its confirmation.
-    pub(super) fn is_rejected(&self, node: &Contender) -> bool {
-        self.confirmation(node)
-            .is_some_and(|confirmation| confirmation.failure().is_some())
-    }
-
-    /// Returns the number of contenders that have failed their confirmation.
-    pub(super) fn rejected_count(&self) -> usize {
-        let all = self.confirmations.iter();
-        all.filter_map(Confirmation::failure).count()
-    }
-
-    pub(super) fn has_given_up(&self) -> bool {
-        self.rejected_count() >= MAX_FAILURES
-    }
-
-    /// Returns `true` or `false` for a contender whose confirmation has a result, and else `null`.
-    pub(super) fn confirmed_field(&self, node: &Contender) -> Value {
-        let has_result = self.is_winner(node) || self.is_rejected(node);
-        json!(has_result.then(|| self.is_winner(node)))
+        self.update_exit_status();
     }
 }

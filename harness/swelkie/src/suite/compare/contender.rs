@@ -9,8 +9,8 @@ use swelkie_store::baseline::Trend;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
-use super::RankingMetric;
 use super::latency::{Latency, MAX, MEDIAN};
+use super::{Confirmation, RankingMetric};
 use crate::suite::figures::{RunFigures, refused_values, select_figures};
 use crate::suite::judge::{self, Occasion, Sample};
 use crate::suite::{RunResult, RunStatus, TestCase, TestResults};
@@ -28,6 +28,8 @@ pub(super) struct Contender<'a> {
     pub left_topology: bool,
     /// The messages between nodes per acknowledged value, which is the cost that `swelkie lab` uses.
     pub messages_per_value: Option<Spread>,
+    /// The further runs that the contender has had as a candidate for the winner.
+    pub confirmation: Option<Confirmation>,
     /// The figure for each of [`RankingMetric::ALL`].
     figures: [Figure; RankingMetric::ALL.len()],
 }
@@ -102,6 +104,7 @@ impl<'a> Contender<'a> {
             meets_limits: !anomalies.any(|anomaly| anomaly.kind == AnomalyKind::Assertion),
             left_topology: reports(runs).any(|report| report.run.left_topology),
             messages_per_value,
+            confirmation: None,
             figures,
         }
     }

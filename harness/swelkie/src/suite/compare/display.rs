@@ -104,7 +104,8 @@ impl Ranking<'_> {
             @if !lossy.is_empty() {
                 (page::section("lossy", "Runs that lost values or missed a limit", html! {
                     ul { @for (test, node) in lossy {
-                        li { (self.label(node).render(Some(store))) ": " (safe(&describe_failures(test))) }
+                        @let name = Cell { text: node.test.name.clone(), ..self.label(node) };
+                        li { (name.render(Some(store))) ": " (safe(&describe_failures(test))) }
                     } }
                 }))
             }
@@ -164,11 +165,7 @@ impl Ranking<'_> {
             }
         }
 
-        for confirmation in self
-            .confirmations()
-            .iter()
-            .filter(|_| medium == Medium::Page)
-        {
+        for confirmation in self.confirmations().filter(|_| medium == Medium::Page) {
             let link = confirmation.failure().and_then(RunResult::link);
             sections.extend(confirmation.describe_failure().map(|title| Section {
                 label: Cell::marked("Failed later", Mark::Failed).linked(link),
@@ -213,6 +210,10 @@ impl Ranking<'_> {
         facts
     }
 
+    fn confirmations(&self) -> impl Iterator<Item = &Confirmation> {
+        self.contenders.iter().flat_map(|node| &node.confirmation)
+    }
+
     fn facts(&self, advice: Option<String>) -> Vec<Fact> {
         let advice = advice.map(|advice| Fact::new("more runs", advice));
         let conditions = Fact::new("conditions", self.conditions());
@@ -235,15 +236,17 @@ impl Ranking<'_> {
             return Some(Badge::Failed);
         }
 
-        let is_decided = matches!(
-            self.results.exit_status,
-            ExitStatus::Success | ExitStatus::Failure
-        );
         let is_comparable = self.guaranteed().all(|node| node.outcome.is_comparable());
-        if !(self.is_complete() && is_decided && is_comparable) {
-            return Some(Badge::Incomplete);
+        match self.results.exit_status {
+            ExitStatus::Success => None,
+            ExitStatus::Failure if self.is_complete() && is_comparable => {
+                let mut choices = self.choices();
+                let has_no_answer =
+                    choices.any(|each| each.has_given_up() || each.eligible.is_empty());
+                has_no_answer.then_some(Badge::Failed)
+            }
+            _ => Some(Badge::Incomplete),
         }
-        (self.has_given_up() || self.choice().eligible.is_empty()).then_some(Badge::Failed)
     }
 
     /// Returns `true` if the workload spreads values, so that a cost is given per value.
@@ -264,15 +267,37 @@ impl Ranking<'_> {
     }
 
     /// Returns a line such as `5 nodes, 100ms latency, 3 runs per contender (59 values in total)`.
+    /// Of several networks, it has the conditions that they share.
     fn conditions(&self) -> String {
-        let nodes = &self.contenders;
-        let Some(spec) = nodes.first().map(|node| &node.test.spec) else {
-            return String::new();
-        };
+        let networks: Vec<Vec<String>> = self
+            .networks()
+            .map(|nodes| self.conditions_of(nodes))
+            .collect();
+        let mut parts = networks.first().cloned().unwrap_or_default();
+        parts.retain(|part| networks.iter().all(|other| other.contains(part)));
 
+        let nodes = &self.contenders;
+        let values = nodes.iter().map(|node| node.sample.acknowledged.successes);
+        let runs = nodes
+            .iter()
+            .map(|node| Counts::from_runs(node.runs).completed());
+        let mut amount = format!("{} per contender", format_counts(runs, "run", "runs"));
+        if networks.len() > 1 {
+            amount += " and network";
+        }
+        if values.clone().any(|count| count > 0) {
+            amount += &format!(" ({} in total)", format_counts(values, "value", "values"));
+        }
+        parts.push(amount);
+        parts.join(", ")
+    }
+
+    /// Describes the conditions of the `nodes` on one network.
+    fn conditions_of(&self, nodes: &[Contender]) -> Vec<String> {
+        let spec = &nodes[0].test.spec;
         let mut parts = vec![counted(spec.nodes().len() as u64, "node", "nodes")];
         if let Some(topology) = spec.topology() {
-            let mut part = format!("{} topology", topology);
+            let mut part = format!("{topology} topology");
             let ignoring = nodes.iter().filter(|node| node.left_topology).count();
             if !self.marks_topology && ignoring > 0 {
                 part += &format!(" (ignored by {ignoring} of the contenders)");
@@ -288,16 +313,7 @@ impl Ranking<'_> {
         if spec.is_set(Key::Faults) {
             parts.push("scheduled faults".to_owned());
         }
-
-        let values = nodes.iter().map(|node| node.sample.acknowledged.successes);
-        let values: Vec<u64> = values.collect();
-        let mut amount = format!("{} per contender", format_run_counts(nodes));
-        if values.iter().any(|&count| count > 0) {
-            let total = format_counts(&values, "value", "values");
-            amount += &format!(" ({total} in total)");
-        }
-        parts.push(amount);
-        parts.join(", ")
+        parts
     }
 
     /// Returns a warning for each contender that, in every run, was set to sample so many peers
@@ -340,27 +356,25 @@ impl Ranking<'_> {
         ignored.extend(declared.into_iter().filter(|&key| key != Key::Topology));
         remarks.extend(describe_ignored(&ignored));
 
-        let later_failure = self.confirmation(node).and_then(Confirmation::failure);
         Cell {
-            text: test.name.clone(),
+            text: test.contender_name().to_owned(),
             remark: (!remarks.is_empty()).then(|| remarks.join("; ")),
-            link: later_failure.or(node.worst_run()).and_then(RunResult::link),
+            link: node
+                .later_failure()
+                .or(node.worst_run())
+                .and_then(RunResult::link),
             ..Cell::default()
         }
     }
 }
 
-/// Formats the number of runs that each of `nodes` has completed.
-pub(super) fn format_run_counts<'r>(nodes: impl IntoIterator<Item = &'r Contender<'r>>) -> String {
-    let counts = nodes
-        .into_iter()
-        .map(|node| Counts::from_runs(node.runs).completed());
-    format_counts(&counts.collect::<Vec<u64>>(), "run", "runs")
-}
-
 /// Formats the range of `counts`, such as `1 run` or `98 to 103 values`.
-fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
-    let (&min, &max) = counts.iter().minmax().into_option().unwrap_or((&0, &0));
+pub(super) fn format_counts(
+    counts: impl Iterator<Item = u64>,
+    singular: &str,
+    plural: &str,
+) -> String {
+    let (min, max) = counts.minmax().into_option().unwrap_or_default();
     if min == max {
         counted(max, singular, plural)
     } else {

@@ -1,6 +1,9 @@
 //! Ranks the contenders of `swelkie compare`, which are programs or built-in nodes that ran the
 //! same workload. Each contender is one test of a suite, and is mostly called a node here.
 //!
+//! With lists of conditions, each contender has one test for each combination, which is called a
+//! *network*. It is judged only against the contenders on the same network.
+//!
 //! Each metric is reported as the mean, minimum and maximum over a node's runs. A survey of all
 //! strategies also shows what each strategy is good for and which faults it tolerates.
 
@@ -24,12 +27,11 @@ use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
 use swelkie_lab::spreadsheet::{self, write_row};
 use swelkie_nodes::registry::NodeEntry;
-use swelkie_store::ExitStatus;
 
 use self::choice::compare_scores;
-use self::contender::{Contender, ContenderOutcome, Spread};
+use self::contender::{Contender, Spread};
 use self::latency::{Latency, MEDIAN};
-use super::{Counts, Results, RunResult, TestCase};
+use super::{Counts, Results, TestCase};
 
 pub use confirmation::Confirmation;
 
@@ -99,8 +101,8 @@ pub enum RankingKind {
     Survey,
 }
 
-/// The value of a parameter that `--vary` has chosen for a contender.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The value of a parameter that `--vary` has chosen for a contender, or a condition of its network.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Setting {
     /// The name of the parameter.
     pub parameter: String,
@@ -108,8 +110,17 @@ pub struct Setting {
     pub value: String,
 }
 
-/// The results of a comparison, with the most reliable nodes first and the best of those at the
-/// top. A survey is first grouped by the faults that its nodes tolerate.
+/// Returns a text such as `node-count 9, loss 20%`.
+#[must_use]
+pub fn describe_network<'s>(conditions: impl IntoIterator<Item = &'s Setting>) -> String {
+    let conditions = conditions.into_iter();
+    conditions
+        .map(|each| format!("{} {}", each.parameter, each.value))
+        .join(", ")
+}
+
+/// The results of a comparison. On each network, the most reliable nodes come first, with the best of
+/// those at the top. A survey is first grouped by the faults that its nodes tolerate.
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,
@@ -119,7 +130,6 @@ pub struct Ranking<'a> {
     pub confirms_winner: bool,
     /// The contenders, in the same order.
     contenders: Vec<Contender<'a>>,
-    confirmations: Vec<Confirmation>,
     metric: RankingMetric,
     kind: RankingKind,
     latency: Latency,
@@ -154,25 +164,24 @@ impl<'a> Ranking<'a> {
             command: None,
             confirms_winner: is_varied,
             contenders,
-            confirmations: Vec::new(),
             metric,
             kind,
             latency,
             is_varied,
         };
         ranking.sort();
-        ranking.results.exit_status = ranking.exit_status();
+        ranking.update_exit_status();
         ranking
     }
 
     /// Puts the contenders that can win first, and orders them by the metric. The others follow in
     /// the order of their outcome, the least reliable at the end.
     fn sort(&mut self) {
-        let eligible = self.choice().eligible;
-        let eligible: BTreeSet<&String> = eligible.iter().map(|node| &node.test.name).collect();
+        let eligible = self.choices().flat_map(|choice| choice.eligible);
+        let eligible: BTreeSet<&String> = eligible.map(|node| &node.test.name).collect();
 
         let metric = self.metric;
-        self.contenders.sort_by(|a, b| {
+        let order = |a: &Contender, b: &Contender| {
             let by_reliability = match [a, b].map(|node| eligible.contains(&node.test.name)) {
                 [true, true] => Ordering::Equal,
                 [true, false] => Ordering::Less,
@@ -191,11 +200,16 @@ impl<'a> Ranking<'a> {
                 .then_with(|| compare_scores(a, b, RankingMetric::Messages))
                 .then_with(|| served_b.total_cmp(&served_a))
                 .then_with(|| a.test.name.cmp(&b.test.name))
-        });
-        if self.kind == RankingKind::Survey {
-            // The sort is stable, so nodes with the same tolerance stay ranked by the metric.
-            self.contenders
-                .sort_by_cached_key(|node| Tolerance::from_test(node.test));
+        };
+        for nodes in self
+            .contenders
+            .chunk_by_mut(|a, b| a.test.network == b.test.network)
+        {
+            nodes.sort_by(order);
+            if self.kind == RankingKind::Survey {
+                // The sort is stable, so nodes with the same tolerance stay ranked by the metric.
+                nodes.sort_by_cached_key(|node| Tolerance::from_test(node.test));
+            }
         }
 
         let names = self.contenders.iter().map(|node| &node.test.name);
@@ -203,31 +217,6 @@ impl<'a> Ranking<'a> {
         self.results
             .tests
             .sort_by_key(|results| positions[&results.test.name]);
-    }
-
-    /// Returns the exit status of the results, ignoring the failures that do not count.
-    fn exit_status(&self) -> ExitStatus {
-        // A contender that has refused values has lost them, although its runs are valid.
-        if self
-            .guaranteed()
-            .any(|node| node.outcome == ContenderOutcome::LostValues)
-        {
-            return self.results.exit_status.max(ExitStatus::Failure);
-        }
-
-        let has_failures = self
-            .guaranteed()
-            .flat_map(|node| node.runs)
-            .any(RunResult::failed);
-        if self.results.exit_status != ExitStatus::Failure || has_failures {
-            return self.results.exit_status;
-        }
-
-        if Counts::from_runs(self.results.runs()).skipped == 0 {
-            ExitStatus::Success
-        } else {
-            ExitStatus::Inconclusive
-        }
     }
 
     /// Returns the nodes whose failures count toward the exit status.
@@ -253,11 +242,17 @@ impl<'a> Ranking<'a> {
             .first()
             .and_then(|test| test.seeds.get(0));
         let nodes = self.contenders.iter().map(|node| {
-            let settings = node.test.settings.iter();
-            let settings = settings.map(|each| (each.parameter.clone(), json!(each.value)));
             let mut fields = Map::from_iter(fields(node, self.latency));
-            fields.insert("confirmed".to_owned(), self.confirmed_field(node));
-            fields.insert("settings".to_owned(), Value::Object(settings.collect()));
+            fields.insert(
+                "settings".to_owned(),
+                setting_fields(&node.test.settings).collect(),
+            );
+            if !node.test.network.is_empty() {
+                fields.insert(
+                    "network".to_owned(),
+                    setting_fields(&node.test.network).collect(),
+                );
+            }
             fields
         });
 
@@ -267,8 +262,8 @@ impl<'a> Ranking<'a> {
         json
     }
 
-    /// Writes the ranking as CSV. The name is followed by a column for each parameter of `--vary`,
-    /// and the aggregated warnings are in the last column.
+    /// Writes the ranking as CSV. The name is followed by a column for each listed condition and for
+    /// each parameter of `--vary`, and the aggregated warnings are in the last column.
     ///
     /// # Errors
     /// Returns an error if writing to `out` fails.
@@ -278,13 +273,14 @@ impl<'a> Ranking<'a> {
         let parameters: Vec<&String> = settings.map(|each| &each.parameter).unique().collect();
         for (index, node) in self.contenders.iter().enumerate() {
             let mut row = fields(node, self.latency);
-            row.push(("confirmed".to_owned(), self.confirmed_field(node)));
+            let after_conditions = 1 + node.test.network.len();
+            row.splice(1..1, setting_fields(&node.test.network));
             row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
             let settings: Vec<(String, Value)> = parameters
                 .iter()
                 .map(|parameter| setting_field(node.test, parameter, &row))
                 .collect();
-            row.splice(1..1, settings);
+            row.splice(after_conditions..after_conditions, settings);
 
             if index == 0 {
                 write_row(&mut csv, row.iter().map(|(name, _)| name))?;
@@ -293,6 +289,12 @@ impl<'a> Ranking<'a> {
         }
         csv.flush()
     }
+}
+
+fn setting_fields(settings: &[Setting]) -> impl Iterator<Item = (String, Value)> {
+    settings
+        .iter()
+        .map(|each| (each.parameter.clone(), json!(each.value)))
 }
 
 fn csv_cell(value: &Value) -> String {
@@ -370,7 +372,7 @@ fn fields(node: &Contender, latency: Latency) -> Vec<(String, Value)> {
         .filter_map(|run| Some(run.summary()?.validity));
     let worst_verdict = verdicts.min().unwrap_or(Validity::Unknown);
     let mut fields = vec![
-        ("node".to_owned(), json!(node.test.name)),
+        ("node".to_owned(), json!(node.test.contender_name())),
         ("mode".to_owned(), json!(node.test.spec.mode())),
         ("validity".to_owned(), json!(worst_verdict)),
         ("runs".to_owned(), json!(counts.completed())),
@@ -397,6 +399,7 @@ fn fields(node: &Contender, latency: Latency) -> Vec<(String, Value)> {
     let time_to_reply = Latency::TimeToReply.spread(node, MEDIAN);
     fields.extend(spread_fields("ok_ops", node.successful_operations()));
     fields.extend(spread_fields("op_latency", time_to_reply));
+    fields.push(("confirmed".to_owned(), json!(node.is_confirmed())));
     fields
 }
 

@@ -14,10 +14,10 @@ use super::choice::{Choice, Shortfall, cheapest};
 use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
 use super::latency::{Latency, MAX, MEDIAN};
-use super::{Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
+use super::{Confirmation, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::worst::{TrackedMetric, tracked_metrics};
-use crate::suite::{Counts, TestCase};
+use crate::suite::{Counts, TestCase, group_anomalies};
 
 /// The width into which the table for the terminal is fitted.
 const MAX_WIDTH: usize = 100;
@@ -187,7 +187,8 @@ impl Ranking<'_> {
             expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
         }
         expendable.extend(telling);
-        expendable.push(Figure::Metric(RankingMetric::MedianLatency));
+        expendable
+            .extend([RankingMetric::MedianLatency, RankingMetric::Messages].map(Figure::Metric));
 
         // Keep the column by which the table is sorted. For messages, that is the one per value.
         let sorted_by = match self.metric {
@@ -248,31 +249,36 @@ impl Ranking<'_> {
             })
             .collect();
 
-        let choice = self.choice();
         let mut rows = Vec::new();
-        for node in nodes {
-            let mut row = vec![self.label(node)];
-            match self.kind {
-                RankingKind::Comparison => row.push(self.result(node, &choice)),
-                RankingKind::Survey => row.extend([use_case(node).into(), tolerance(node)]),
+        for choice in self.choices() {
+            for node in choice.nodes {
+                let mut row = vec![self.label(node)];
+                row.extend(node.test.network.iter().map(|each| Cell::from(&each.value)));
+                match self.kind {
+                    RankingKind::Comparison => row.push(self.result(node, &choice)),
+                    RankingKind::Survey => row.extend([use_case(node).into(), tolerance(node)]),
+                }
+                for figure in &figures {
+                    row.push(figure.cell(node, self.latency).unwrap_or("–".into()));
+                }
+                rows.push(row);
             }
-            for figure in &figures {
-                row.push(figure.cell(node, self.latency).unwrap_or("–".into()));
-            }
-            rows.push(row);
         }
 
-        let labels: &[&str] = match self.kind {
-            RankingKind::Comparison => &["contender", "result"],
-            RankingKind::Survey => &["contender", "good for", "tolerates"],
-        };
+        let mut labels = vec!["contender"];
+        let conditions = nodes.iter().take(1).flat_map(|node| &node.test.network);
+        labels.extend(conditions.map(|each| each.parameter.as_str()));
+        match self.kind {
+            RankingKind::Comparison => labels.push("result"),
+            RankingKind::Survey => labels.extend(["good for", "tolerates"]),
+        }
         let limits = self.limits();
         let titles: Vec<String> = figures
             .iter()
             .map(|figure| figure.title(self.latency, &limits))
             .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
-        let mut table = Table::new(labels, &titles, &rows);
+        let mut table = Table::new(&labels, &titles, &rows);
         self.explain_figures(&mut table, &figures, medium);
         table
     }
@@ -285,7 +291,7 @@ impl Ranking<'_> {
             let best = cheapest(&choice.eligible, cost);
             self.has_limits() && best.is_some_and(|best| best.is_better(node, cost))
         };
-        let (text, mark) = match (node.outcome, self.shortfall(node, choice)) {
+        let (text, mark) = match (node.outcome, choice.shortfall(node)) {
             (ContenderOutcome::Unknown, _) => ("UNKNOWN", Mark::Undecided),
             (ContenderOutcome::Failed, _) => ("FAILED", Mark::Failed),
             (ContenderOutcome::Skipped, _) => ("skipped", Mark::Undecided),
@@ -294,7 +300,7 @@ impl Ranking<'_> {
             (_, Some(Shortfall::LostValues)) => ("lost values", Mark::Missed),
             (_, Some(Shortfall::FewerOperations)) => ("served less", Mark::Missed),
             (_, Some(Shortfall::MissedLimit)) => ("missed limit", Mark::Missed),
-            _ if self.is_winner(node) => ("winner", Mark::Winner),
+            _ if node.is_winner() => ("winner", Mark::Winner),
             // A single unbeaten contender is already plain from the conclusion.
             _ if node.is_among(&choice.unbeaten) && choice.unbeaten.len() > 1 => {
                 ("unbeaten", Mark::Winner)
@@ -302,7 +308,19 @@ impl Ranking<'_> {
             _ if costs_more() => ("costs more", Mark::Plain),
             _ => ("", Mark::Plain),
         };
-        Cell::marked(text, mark)
+        // A limit that a fresh seed has missed shows in its own column.
+        let failed_test = node
+            .confirmation
+            .as_ref()
+            .and_then(Confirmation::failed_test);
+        let anomalies = node
+            .later_failure()
+            .filter(|run| !run.has_only_limits_against_it());
+        let anomaly = group_anomalies(anomalies).pop().map(|group| group.kind);
+        Cell {
+            remark: failed_test.map(|test| test.name.clone()).or(anomaly),
+            ..Cell::marked(text, mark)
+        }
     }
 
     /// Adds the notes that explain the columns with these `figures` to `table`.
@@ -369,6 +387,7 @@ impl Ranking<'_> {
                 .chain(median)
                 .any(|spread| spread.exact().is_none())
         });
+        let inexact = inexact.unique_by(|node| node.test.contender_name());
         let inexact: Vec<&Contender> = inexact.collect();
         if inexact.is_empty() {
             return;
@@ -405,7 +424,7 @@ fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
 /// Formats the worst value that `node` had for the limit at `index`, if any run measured it.
 fn format_worst(node: &Contender, index: usize) -> Option<Cell> {
     let metric = limited_metrics(node.test).into_iter().nth(index)?;
-    let worst = metric.worst(node.runs)?;
+    let worst = node.worst(&metric)?;
     let limit = metric.limit?;
     let mark = match limit.judge(worst.value) {
         Validity::Valid => Mark::Plain,
