@@ -58,8 +58,10 @@ impl RunSelector {
 
     /// Returns the page of the suite, comparison, hunt or experiment that the user has named, if any.
     pub(crate) fn named_page(&self) -> Option<PathBuf> {
-        let name = self.run.as_ref()?;
-        page_in(Path::new(name)).or_else(|| page_in(&self.store.join(name)))
+        // The user may have copied the path of the page itself.
+        let name = Path::new(self.run.as_ref()?);
+        let directory = if name.is_file() { name.parent()? } else { name };
+        page_in(directory).or_else(|| page_in(&self.store.join(name)))
     }
 
     /// Returns the page of the selected suite, comparison, hunt or experiment, or `None` if a

@@ -22,7 +22,7 @@ fn output_and_exit_status_are_the_same_again() {
     for (command, directory) in [
         (COMPARE, "store/suite/compare-1"),
         ("suite ci.toml", "suite/ci-1"),
-        (hunt, "store/hunt/1-1"),
+        (hunt, "store/hunt/1-1/hunt.html"),
         ("lab tiny.toml", "store/lab/tiny"),
     ] {
         let first = project.run(command);

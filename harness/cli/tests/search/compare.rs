@@ -864,3 +864,39 @@ fn setting_that_refuses_a_value_fails_its_confirmation() {
     assert_eq!(run.status, 1, "{run}");
     assert!(run.stdout.contains(": refused 1 value"), "{run}");
 }
+
+#[test]
+fn shard_names_no_winner_whose_rival_is_in_another_shard() {
+    let run = Project::new().run(&format!(
+        "compare {SHORT} --builtin flood-retry --builtin flood --shard 1/2 --assert ops.ok>0"
+    ));
+    assert!(
+        run.stdout.contains("flood-retry reached all nodes"),
+        "{run}"
+    );
+    assert!(!run.stdout.contains("winner"), "{run}");
+}
+
+#[test]
+fn contender_is_not_the_choice_if_it_loses_values_or_its_rival_has_no_verdict() {
+    let project = Project::new();
+    for options in [
+        "--builtin broken-skips-n0 --builtin broken-invents-value",
+        // Only the reads time the values, which leaves the limit undecided for the slower one.
+        "--builtin flood --builtin hub:down=300ms --no-messages --topology total \
+         --node-count 3 --rate 200 --assert broadcast.propagation.time-to-all.median<340ms",
+    ] {
+        let run = project.run(&format!(
+            "compare --time-limit 1 --seed 1 {options} --no-store"
+        ));
+        assert_ne!(run.status, 0, "{run}");
+        assert!(
+            run.stdout
+                .lines()
+                .next()
+                .unwrap()
+                .contains(" reached all nodes"),
+            "{run}"
+        );
+    }
+}

@@ -340,11 +340,7 @@ fn format_verdict(run: &RunRow) -> String {
 }
 
 fn format_test(SuiteTest { suite, test }: &SuiteTest) -> String {
-    format!(
-        "{}: {}",
-        excerpt(suite, MAX_NAME_CHARS),
-        excerpt(test, MAX_NAME_CHARS)
-    )
+    format!("{}: {}", excerpt(suite, MAX_NAME_CHARS), safe(test))
 }
 
 fn format_operations(run: &RunRow) -> Option<String> {

@@ -16,7 +16,7 @@ use crate::summary::{BAD, GOOD, UNDECIDED};
 
 pub use facts::{Fact, render_facts, write_facts};
 pub use section::{Block, Section};
-pub use table::Table;
+pub use table::{MIN_NAME_WIDTH, Table};
 
 /// The place where a part is shown. A terminal shows less than a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

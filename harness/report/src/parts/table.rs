@@ -6,7 +6,7 @@ use std::path::Path;
 use itertools::Itertools as _;
 use maud::{Html, html};
 use swelkie_protocol::text::{printable, table};
-use textwrap::core::{Word, break_words};
+use textwrap::core::{Word, break_words, display_width};
 use textwrap::wrap_algorithms::wrap_first_fit;
 
 use super::{Cell, Mark};
@@ -15,6 +15,9 @@ use crate::summary::{FAINT, Overview, SummaryWriter, safe};
 
 /// The default of [`Table::name_width`].
 const NAME_WIDTH: usize = 72;
+
+/// The width below which names are never wrapped.
+pub const MIN_NAME_WIDTH: usize = 20;
 
 /// The start of the further lines of a name, so that they do not look like other rows.
 const INDENT: &str = "  ";
@@ -66,7 +69,7 @@ impl Table {
     /// Returns the width that each column has in a terminal.
     #[must_use]
     pub fn widths(&self) -> Vec<usize> {
-        table::widths(&self.terminal_rows())
+        table::widths(&self.terminal_rows(self.name_width))
     }
 
     /// Writes the table and its notes as a paragraph, unless the table is empty.
@@ -74,15 +77,31 @@ impl Table {
         if self.is_empty() {
             return;
         }
+
+        // In a narrow terminal, wrap the names rather than continue in a second table. If that does
+        // not suffice, still leave half of each line to the other columns.
+        let widths = self.widths();
+        let room = out
+            .width()
+            .saturating_sub(table::total_width(&widths) - widths[0]);
+        let name_width = if room >= MIN_NAME_WIDTH {
+            room
+        } else {
+            (out.width() / 2).max(MIN_NAME_WIDTH)
+        };
+
         out.blank_line();
-        out.table(self.text_columns, &self.terminal_rows());
+        out.table(
+            self.text_columns,
+            &self.terminal_rows(name_width.min(self.name_width)),
+        );
         for note in &self.notes {
             out.wrapped(&out.paint(&format!("({})", safe(note)), FAINT), 1);
         }
     }
 
     /// Returns the titles, aligned at the bottom, and then the text of each row.
-    fn terminal_rows(&self) -> Vec<Vec<String>> {
+    fn terminal_rows(&self, name_width: usize) -> Vec<Vec<String>> {
         let heights = self.titles.iter().map(|title| title.lines().count());
         let height = heights.max().unwrap_or_default();
         let titles = self.titles.iter();
@@ -92,7 +111,7 @@ impl Table {
         let mut rows = vec![titles.collect()];
         for row in &self.rows {
             let others = row[1..].iter().map(|cell| safe(&cell.full_text()));
-            let name = wrap_name(&row[0], self.name_width);
+            let name = wrap_name(&row[0], name_width);
             rows.push(iter::once(name).chain(others).collect());
         }
         rows
@@ -146,6 +165,11 @@ fn one_line(title: &str) -> String {
 /// Breaks `name` into lines that fit `width`, preferably between parameters or words. Its remark
 /// stays in one piece if there is room.
 fn wrap_name(name: &Cell, width: usize) -> String {
+    let whole = safe(&name.full_text());
+    if display_width(&whole) <= width {
+        return whole;
+    }
+
     let text = safe(&name.text) + " ";
     let remark = name.remark.as_ref().map(|text| format!("({})", safe(text)));
     let pieces = text.split_inclusive([',', ':', '/', ' ']);

@@ -78,9 +78,12 @@ fn name_tests(results: &Results, tests: &[&TestResults], mark: Mark) -> String {
     let names_limit = tests.len() == 1 && !limits.is_empty();
     let predicate = match (mark, names_limit) {
         (Mark::Failed, false) => "failed".to_owned(),
-        (Mark::Failed, true) => format!("missed the limit on {}", list(&limits, 1)),
+        (Mark::Failed, true) => format!("missed the limit on {}", list(&limits, limits.len())),
         (_, false) => "had no verdict".to_owned(),
-        (_, true) => format!("left the limit on {} undecided", list(&limits, 1)),
+        (_, true) => format!(
+            "left the limit on {} undecided",
+            list(&limits, limits.len())
+        ),
     };
 
     if results.tests.len() > 1 && !names_limit {

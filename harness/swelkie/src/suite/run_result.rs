@@ -204,6 +204,15 @@ impl RunResult {
         self.failed() && run_status(self) != ExitStatus::Failure
     }
 
+    /// Returns `failed` or `had no verdict`, for a run that has [failed](Self::failed).
+    pub(super) fn describe_failure(&self) -> &'static str {
+        if self.is_undecided() {
+            "had no verdict"
+        } else {
+            "failed"
+        }
+    }
+
     /// Returns how the run is highlighted.
     pub(super) fn mark(&self) -> Mark {
         match self.status() {

@@ -247,8 +247,8 @@ impl Scheduler<'_> {
         let needed = self.tests[test].needs?;
         let runs = self.runs[needed].as_ref()?;
         let name = &self.tests[needed].name;
-        if runs.iter().any(RunResult::failed) {
-            Some(format!("dependency `{name}` failed"))
+        if let Some(run) = runs.iter().find(|run| run.failed()) {
+            Some(format!("dependency `{name}` {}", run.describe_failure()))
         } else if !runs.iter().all(RunResult::passed) {
             Some(format!("dependency `{name}` was skipped"))
         } else if self.unmet.contains(&needed) {
@@ -260,14 +260,16 @@ impl Scheduler<'_> {
 
     /// Returns the reason to skip an added test, if an original test of its challenge has failed.
     fn failed_original(&self, test: usize) -> Option<String> {
-        let failed = self.tests[test].originals.iter().find(|&&original| {
+        self.tests[test].originals.iter().find_map(|&original| {
             let mut runs = self.runs[original].iter().flatten();
-            runs.any(RunResult::cancels_added_tests)
-        })?;
-        Some(format!(
-            "the original test `{}` failed",
-            self.tests[*failed].name
-        ))
+            let outcome = runs
+                .find(|run| run.cancels_added_tests())?
+                .describe_failure();
+            Some(format!(
+                "the original test `{}` {outcome}",
+                self.tests[original].name
+            ))
+        })
     }
 
     fn skip(&mut self, index: usize, reason: &str) {
@@ -390,7 +392,11 @@ impl Scheduler<'_> {
             let run = &finished[first_failed];
             self.report_finished(run);
             let test = &self.tests[run.test].name;
-            self.stop_reason = Some(format!("an earlier run failed (`{test}`, {})", run.name()));
+            self.stop_reason = Some(format!(
+                "an earlier run {} (`{test}`, {})",
+                run.describe_failure(),
+                run.name()
+            ));
             // Discard later runs, because which of them had started depends on the number of jobs.
             discarded = finished.split_off(first_failed + 1);
         } else {

@@ -142,6 +142,12 @@ pub(super) enum Shortfall {
 }
 
 impl Choice<'_, '_> {
+    /// Returns `true` if a contender has no verdict, so that nothing is known about its standing.
+    pub(super) fn is_open(&self) -> bool {
+        let mut outcomes = self.nodes.iter().map(|node| node.outcome);
+        outcomes.any(|each| matches!(each, ContenderOutcome::Unknown | ContenderOutcome::Skipped))
+    }
+
     /// Returns the reason why `node` cannot win, unless it can, or has failed or lacks a verdict.
     pub(super) fn shortfall(&self, node: &Contender) -> Option<Shortfall> {
         if !node.outcome.is_comparable() || node.is_among(&self.eligible) {
@@ -189,6 +195,9 @@ impl<'a> Ranking<'a> {
         let mut rivals = choice.eligible[1..].iter();
         let chosen = if self.confirms_winner {
             choice.candidate.filter(|node| node.is_winner())
+        } else if choice.is_open() || self.contenders.len() < self.results.suite.len() {
+            // A rival without a verdict, or in another shard, may yet be better.
+            None
         } else if self.has_limits() && rivals.len() > 0 {
             let leaders = leaders(&choice.eligible, self.cost_metric());
             leaders.into_iter().exactly_one().ok()

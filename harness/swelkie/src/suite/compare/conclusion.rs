@@ -166,10 +166,12 @@ impl Writer<'_> {
         }
 
         let names = self.names(eligible);
-        let is_alone = self.choice.nodes.len() == 1;
         let has_others = eligible.len() < self.choice.nodes.len();
         match eligible[..] {
-            [only] if is_alone => vec![self.describe_achievement(&names, only)],
+            // Do not recommend a contender that loses values, or whose rivals may yet be better.
+            [only] if !has_others || ranking.chosen(self.choice).is_none() => {
+                vec![self.describe_achievement(&names, only)]
+            }
             // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
             _ if eligible.iter().all(|node| node.reached_all() == Some(0.0)) => {
                 vec![format!("{names} {}.", describe_reach(eligible))]
@@ -202,7 +204,22 @@ impl Writer<'_> {
                 1 => "the best one failed in further runs".to_owned(),
                 count => format!("the best {count} failed in further runs"),
             },
-            None if self.choice.reliable.is_empty() => "each failed or has no verdict".to_owned(),
+            None if self.choice.reliable.is_empty() => {
+                let has_failures = self
+                    .choice
+                    .nodes
+                    .iter()
+                    .any(|node| node.outcome == ContenderOutcome::Failed);
+                let outcome = match (has_failures, self.choice.is_open()) {
+                    (true, true) => "failed or had no verdict",
+                    (true, false) => "failed",
+                    (false, _) => "had no verdict",
+                };
+                return Some(format!(
+                    "{} {outcome}.",
+                    self.names(&Vec::from_iter(self.choice.nodes))
+                ));
+            }
             None if self.choice.eligible.is_empty() => {
                 return Some(format!("None of the {} met the limits.", self.contenders()));
             }
@@ -230,7 +247,9 @@ impl Writer<'_> {
     /// Returns the words for the contenders that the limits were applied to.
     fn contenders(&self) -> &'static str {
         let mut nodes = self.choice.nodes.iter();
-        if nodes.all(|node| {
+        if self.choice.is_open() {
+            "most reliable contenders with a verdict"
+        } else if nodes.all(|node| {
             node.is_among(&self.choice.eligible)
                 || self.choice.shortfall(node) == Some(Shortfall::MissedLimit)
         }) {

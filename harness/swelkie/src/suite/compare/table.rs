@@ -6,7 +6,7 @@ use swelkie_checkers::Validity;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{grouped, table, three_digits};
 use swelkie_protocol::units::percent;
-use swelkie_report::parts::{Cell, Mark, Medium, Table};
+use swelkie_report::parts::{Cell, MIN_NAME_WIDTH, Mark, Medium, Table};
 use textwrap::core::Word;
 use textwrap::{Options, WordSeparator};
 
@@ -21,10 +21,6 @@ use crate::suite::{Counts, TestCase, group_anomalies};
 
 /// The width into which the table for the terminal is fitted.
 const MAX_WIDTH: usize = 100;
-
-/// The minimum width to which the column of names is wrapped. If the table is still too wide, other
-/// columns are left out.
-const MIN_NAME_WIDTH: usize = 20;
 
 /// The widths at which a terminal wraps the titles of latencies, and those of limits.
 const TITLE_WIDTH: usize = 12;
@@ -291,6 +287,11 @@ impl Ranking<'_> {
             let best = cheapest(&choice.eligible, cost);
             self.has_limits() && best.is_some_and(|best| best.is_better(node, cost))
         };
+        // Without limits or a contender that is ruled out, this would be the only cell of its column.
+        let is_chosen = || {
+            (self.has_limits() || choice.eligible.len() < choice.nodes.len())
+                && node.is_among(self.chosen(choice).as_slice())
+        };
         let (text, mark) = match (node.outcome, choice.shortfall(node)) {
             (ContenderOutcome::Unknown, _) => ("UNKNOWN", Mark::Undecided),
             (ContenderOutcome::Failed, _) => ("FAILED", Mark::Failed),
@@ -300,11 +301,12 @@ impl Ranking<'_> {
             (_, Some(Shortfall::LostValues)) => ("lost values", Mark::Missed),
             (_, Some(Shortfall::FewerOperations)) => ("served less", Mark::Missed),
             (_, Some(Shortfall::MissedLimit)) => ("missed limit", Mark::Missed),
-            _ if node.is_winner() => ("winner", Mark::Winner),
+            _ if node.is_winner() || is_chosen() => ("winner", Mark::Winner),
             // A single unbeaten contender is already plain from the conclusion.
             _ if node.is_among(&choice.unbeaten) && choice.unbeaten.len() > 1 => {
                 ("unbeaten", Mark::Winner)
             }
+            (ContenderOutcome::LostValues, _) => ("lost values", Mark::Missed),
             _ if costs_more() => ("costs more", Mark::Plain),
             _ => ("", Mark::Plain),
         };
