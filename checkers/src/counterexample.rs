@@ -12,7 +12,7 @@ use crate::history::{History, Nanos, Outcome};
 use crate::numbering::Numbering;
 
 /// Longer keys and values are truncated.
-const MAX_VALUE_CHARS: usize = 1_000;
+pub(crate) const MAX_VALUE_CHARS: usize = 1_000;
 
 /// Escapes and truncates the JSON text of a key or value.
 pub(crate) fn value_text(json: &str) -> String {

@@ -124,6 +124,8 @@ pub mod set;
 #[doc(hidden)]
 pub mod set_full;
 #[doc(hidden)]
+pub mod shorten;
+#[doc(hidden)]
 pub mod stats;
 #[cfg(test)]
 mod testing;

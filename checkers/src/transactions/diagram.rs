@@ -9,10 +9,11 @@ use super::log::{DataType, TransactionId, TransactionLog};
 use super::proof::Case;
 use super::versions::{VersionId, Versions};
 use crate::counterexample::{
-    Assumption, Cycle, Dependency, DependencyKind, Origin, Step, Transaction, Transactions,
-    value_text,
+    Assumption, Cycle, Dependency, DependencyKind, MAX_VALUE_CHARS, Origin, Step, Transaction,
+    Transactions, value_text,
 };
 use crate::history::History;
+use crate::shorten::shorten;
 use crate::value_table::ValueId;
 
 /// Returns the counterexample for `evidence`.
@@ -26,6 +27,7 @@ pub(super) fn build(
         history,
         log,
         versions,
+        sentence: &evidence.text,
     };
     let cases = &evidence.cases[..evidence.cases.len().min(MAX_CASES)];
 
@@ -51,6 +53,7 @@ struct Builder<'a> {
     history: &'a History,
     log: &'a TransactionLog,
     versions: &'a Versions,
+    sentence: &'a str,
 }
 
 impl Builder<'_> {
@@ -89,7 +92,7 @@ impl Builder<'_> {
         Step {
             f: f.to_owned(),
             key: self.text(step.key),
-            value: value_text(&value),
+            value: shorten(&value, MAX_VALUE_CHARS, None, self.sentence),
         }
     }
 

@@ -395,13 +395,12 @@ fn reordered_appends(log: &TransactionLog, first: usize, second: usize, read: us
 fn incompatible(log: &TransactionLog, read: usize, longest: usize) -> Evidence {
     let reader = log.transaction_of(read);
     let other_reader = log.transaction_of(longest);
+    let [own, other] = log.format_difference([read, longest]);
     let text = format!(
-        "{} read key {} as {}, but {} read it as {}: neither is a prefix of the other",
+        "{} read key {} as {own}, but {} read it as {other}: neither is a prefix of the other",
         log.name(reader),
         log.format_key(read),
-        log.format_values(read),
         log.name(other_reader),
-        log.format_values(longest)
     );
     Evidence::new(text, log.steps[read].key, vec![reader, other_reader])
 }

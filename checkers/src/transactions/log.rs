@@ -11,11 +11,16 @@
 
 use std::ops::Range;
 
+use itertools::Itertools as _;
 use swelkie_protocol::text::short;
 
 use crate::history::MAX_EXAMPLES;
 use crate::history::Outcome;
+use crate::shorten::shorten;
 use crate::value_table::{ValueId, ValueTable};
+
+/// The length above which the lists that a sentence compares are shortened.
+const LIST_BYTES: usize = 60;
 
 /// The data type that transactions operate on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -224,9 +229,24 @@ impl TransactionLog {
 
     /// Returns the values of a step as a JSON array, escaped and truncated for display.
     pub(super) fn format_values(&self, step: usize) -> String {
+        short(self.values_json(step))
+    }
+
+    /// Formats the values of two steps. Long lists keep the first values in which they differ.
+    pub(super) fn format_difference(&self, steps: [usize; 2]) -> [String; 2] {
+        let [first, second] = steps.map(|step| self.values(step));
+        let differing = first.iter().zip(second).find(|(own, other)| own != other);
+        let values = differing.into_iter().flat_map(<[_; 2]>::from);
+        let cited = values.map(|&value| self.interned.text(value)).join(" ");
+        steps.map(|step| shorten(&self.values_json(step), LIST_BYTES, None, &cited))
+    }
+
+    fn values_json(&self, step: usize) -> String {
         let values = self.values(step).iter();
-        let list: Vec<&str> = values.map(|&value| self.interned.text(value)).collect();
-        short(format!("[{}]", list.join(",")))
+        format!(
+            "[{}]",
+            values.map(|&value| self.interned.text(value)).join(",")
+        )
     }
 
     fn next_step(&self) -> u32 {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use swelkie_protocol::text::{counted, excerpt};
+use swelkie_protocol::text::counted;
 
 use super::analysis::Analysis;
 use super::evidence::Evidence;
@@ -11,13 +11,14 @@ use super::{diagram, lost};
 use crate::counterexample::Counterexample;
 use crate::history::{History, Outcome, Value};
 use crate::kinds::{AnomalyKind, CaveatKind};
+use crate::shorten::shorten;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The number of an anomaly's transactions that are shown in full.
 const MAX_LISTED_TRANSACTIONS: usize = 12;
 
-/// The number of characters that are shown of a transaction.
-const TRANSACTION_CHARS: usize = 100;
+/// The length above which a transaction is shortened.
+const TRANSACTION_BYTES: usize = 100;
 
 pub(super) struct Reporter<'a> {
     pub history: &'a History,
@@ -93,7 +94,11 @@ impl Reporter<'_> {
 
         let mut text = evidence.text.clone();
         for &index in operations.iter().take(MAX_LISTED_TRANSACTIONS) {
-            let _ = write!(text, "\n{}", describe_operation(self.history, index));
+            let _ = write!(
+                text,
+                "\n{}",
+                describe_operation(self.history, index, &evidence.text)
+            );
         }
         if operations.len() > MAX_LISTED_TRANSACTIONS {
             let unlisted = (operations.len() - MAX_LISTED_TRANSACTIONS) as u64;
@@ -147,8 +152,8 @@ fn metric_name(kind: &AnomalyKind) -> String {
     format!("txn.anomalies.{kind}")
 }
 
-/// Formats an operation on one line: `T7: [["r",1,[1,2]]] on n0 at 0.31 s, ok`.
-fn describe_operation(history: &History, index: usize) -> String {
+/// Formats an operation that `sentence` cites on one line: `T7: [["r",1,[1,2]]] on n0 at 0.31 s, ok`.
+fn describe_operation(history: &History, index: usize, sentence: &str) -> String {
     let operation = &history.operations[index];
     let (value, outcome) = match operation.outcome {
         Outcome::Ok => (&operation.output, "ok"),
@@ -156,7 +161,7 @@ fn describe_operation(history: &History, index: usize) -> String {
         Outcome::Info | Outcome::Pending => (&operation.input, "indeterminate"),
     };
     let steps = match value {
-        Value::Json(text) => excerpt(text, TRANSACTION_CHARS),
+        Value::Json(text) => shorten(text, TRANSACTION_BYTES, None, sentence),
         _ => String::new(),
     };
 

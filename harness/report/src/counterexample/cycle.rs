@@ -41,7 +41,7 @@ const STROKE_WIDTH: usize = 2;
 /// A transaction with more steps than this shows only the steps that the cycle involves.
 const MAX_STEPS: usize = 4;
 /// The maximum length of a value in a step that the cycle involves, and in any other step.
-const MAX_INVOLVED_CHARS: usize = 24;
+const MAX_INVOLVED_CHARS: usize = 48;
 const MAX_OTHER_CHARS: usize = 10;
 
 /// One box in the row of a transaction: its name, a step, or an ellipsis.

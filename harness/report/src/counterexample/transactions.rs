@@ -1,7 +1,9 @@
 //! Renders a transaction anomaly: its cycles as graphs, or else its transactions as a table.
 
+use itertools::Itertools as _;
 use maud::{Html, html};
 use swelkie_checkers::counterexample::{Cycle, DependencyKind, Step, Transaction, Transactions};
+use swelkie_checkers::shorten::shorten;
 use swelkie_checkers::{Anomaly, AnomalyKind, Phenomenon};
 use swelkie_protocol::text::{counted, list};
 
@@ -12,6 +14,8 @@ use crate::summary::safe;
 const OPEN_CYCLES: usize = 2;
 /// The maximum length of a value in the table, if it belongs to the anomaly's key.
 const MAX_VALUE_CHARS: usize = 200;
+/// The length above which a value in a graph is shortened.
+const MAX_DRAWN_BYTES: usize = 24;
 /// The table shows a step on another key only if it is among this many first steps of its
 /// transaction.
 const MAX_OTHER_STEPS: usize = 12;
@@ -35,9 +39,12 @@ pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
         }
     };
     let body = if count == 0 {
-        table(&group.transactions, group.key.as_deref())
+        table(
+            &shortened(anomaly, group, MAX_VALUE_CHARS).transactions,
+            group.key.as_deref(),
+        )
     } else {
-        cycles(group)
+        cycles(anomaly, group)
     };
 
     Parts {
@@ -46,8 +53,31 @@ pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
     }
 }
 
+/// Returns `group` with each value of more than `max` bytes reduced to what `anomaly` says about it.
+fn shortened(anomaly: &Anomaly, group: &Transactions, max: usize) -> Transactions {
+    let edges = group.cycles.iter().flat_map(|cycle| &cycle.edges);
+    let mut sentences = anomaly
+        .text
+        .lines()
+        .take(1)
+        .chain(edges.map(|edge| &*edge.text));
+    let sentences = sentences.join(" ");
+
+    let mut group = group.clone();
+    for step in group
+        .transactions
+        .iter_mut()
+        .flat_map(|each| &mut each.steps)
+    {
+        step.value = shorten(&step.value, max, None, &sentences);
+    }
+    group
+}
+
 /// Renders the graph of each cycle, followed by a collapsed table of the transactions.
-fn cycles(group: &Transactions) -> Html {
+fn cycles(anomaly: &Anomaly, group: &Transactions) -> Html {
+    let transactions = shortened(anomaly, group, MAX_VALUE_CHARS).transactions;
+    let group = &shortened(anomaly, group, MAX_DRAWN_BYTES);
     let (open, collapsed) = group.cycles.split_at(group.cycles.len().min(OPEN_CYCLES));
     let more = collapsed.len() + group.omitted;
     html! {
@@ -59,7 +89,7 @@ fn cycles(group: &Transactions) -> Html {
                 @if group.omitted > 0 { p.remark { (group.omitted) " of them are not shown." } }
             }
         }
-        details { summary { "As a table" } (table(&group.transactions, None)) }
+        details { summary { "As a table" } (table(&transactions, None)) }
     }
 }
 

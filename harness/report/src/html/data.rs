@@ -64,6 +64,8 @@ struct Header<'a> {
     blocks: &'a [BlockRange],
     /// The id of the value that each anomaly refers to, if any.
     anomaly_values: Vec<Option<ValueId>>,
+    /// For each anomaly, the shortened results of its operations that are too long to list.
+    cited_results: Vec<BTreeMap<usize, String>>,
     /// `true` if the run had not ended when the report was made.
     in_progress: bool,
     /// The id of the value that each cause uses as its example, if any.
@@ -278,6 +280,11 @@ impl<'a> Records<'a> {
             operations: self.operations.all.len(),
             blocks: &self.blocks.ranges,
             anomaly_values: self.anomaly_values(),
+            cited_results: report
+                .anomalies
+                .iter()
+                .map(|anomaly| operations::cited_results(anomaly, &self.operations))
+                .collect(),
             in_progress: self.archive.state == RunState::InProgress,
             example_values: self.example_values(),
             latency_limits: missed_latency_limits(report),

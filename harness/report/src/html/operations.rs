@@ -1,6 +1,10 @@
 //! Encodes the client operations of a run as columns.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
+use swelkie_checkers::Anomaly;
+use swelkie_checkers::shorten::shorten;
 use swelkie_protocol::text::{grouped, truncate_bytes};
 use swelkie_store::archive::{Completion, Operations, Role, StoredOperation};
 
@@ -11,6 +15,8 @@ use super::index::Endpoints;
 const MAX_VALUE_BYTES: usize = 16 << 10;
 /// The length to which values are truncated once the size budget for all values is exhausted.
 const OVER_BUDGET_BYTES: usize = 64;
+/// The length above which the result of an operation is shortened where it proves an anomaly.
+const CITED_BYTES: usize = 100;
 /// The limit up to which JavaScript represents every integer exactly. Larger process numbers are
 /// capped at this value.
 const MAX_PROCESS: u64 = 1 << 53;
@@ -153,6 +159,24 @@ fn add_texts(columns: &mut Columns, operations: &Operations, budget: &mut ValueB
         .iter()
         .map(|operation| budget.fit(&error_text(operation)));
     columns.add_strings("operation.error", errors);
+}
+
+/// Returns the long results of the operations of `anomaly`, shortened, by the operation's position.
+pub(super) fn cited_results(anomaly: &Anomaly, operations: &Operations) -> BTreeMap<usize, String> {
+    let results = anomaly.operations.iter().filter_map(|&position| {
+        let operation = operations.all.get(position)?;
+        if operation.completion != Completion::Ok || operation.output_len <= CITED_BYTES {
+            return None;
+        }
+        let json = operations
+            .output_prefix(operation, operation.output_len)
+            .ok()?;
+        Some((
+            position,
+            shorten(&json, CITED_BYTES, anomaly.value.as_deref(), &anomaly.text),
+        ))
+    });
+    results.collect()
 }
 
 /// Formats the error of an operation, or returns an empty string if it has none.

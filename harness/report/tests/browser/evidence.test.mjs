@@ -109,6 +109,11 @@ test("operations that contradict each other are shown together, and found by num
   await withReport("kafka", async (page) => {
     await openTab(page, "anomalies");
     assert.deepEqual(await listed(page.locator(".anomaly.current .proof")), names);
+    // A long poll is reduced to the key of the anomaly.
+    for (const text of await page.locator(".anomaly.current .proof code").allInnerTexts()) {
+      const key = anomalies[causes[0].anomalies[0]].value.replaceAll('"', "");
+      assert.ok(text.length < 160 || (text.includes(`"${key}":`) && text.match(/"\d+":/g).length === 1), text);
+    }
     await page.click(".anomaly.current .proof button");
     assert.match(await textOf(page, ".event-details pre"), new RegExp(`^${names[0]} on`));
     assert.deepEqual(await listed(page.locator("#details .proof")), names);

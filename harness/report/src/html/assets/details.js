@@ -15,8 +15,8 @@ const PREVIEW_CHARS = 3000;
 const MAX_BODY_CHARS = 2_000_000;
 /** Maximum number of values or messages in a list. */
 const MAX_LISTED = 12;
-/** The number of characters that are shown of an operation in a list. */
-const OPERATION_CHARS = 160;
+/** The number of characters that are shown of an operation in a list. A long result is already shortened. */
+const OPERATION_CHARS = 1200;
 
 /** Builds the details panel for the message in `row`. */
 export function detailsPanel(run, row) {
@@ -59,12 +59,13 @@ export function eventPanel(run, event) {
 export function operationList(run, anomaly, beforeSelect = () => {}) {
   const { invoked, completed } = run.events.operations;
   const events = anomaly.operations.map((operation) => [completed[operation], invoked[operation]].find(Number.isFinite)).filter(Number.isFinite);
+  const results = run.citedResults(run.report.anomalies.indexOf(anomaly));
   const items = events.sort((a, b) => a - b).map((event) => {
     const select = () => {
       beforeSelect();
       selectEvent(run, event);
     };
-    const text = build("code", {}, escapeText(describeEvent(run, event).text, OPERATION_CHARS));
+    const text = build("code", {}, escapeText(describeEvent(run, event, results).text, OPERATION_CHARS));
     return build("li", {}, button(eventTitle(run, event), select, { class: "link" }), text);
   });
   return build("div", { class: "proof" }, build("h4", {}, "Operations that show the anomaly"), build("ul", {}, ...items));

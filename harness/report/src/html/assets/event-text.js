@@ -20,13 +20,14 @@ const NOTE_LABELS = {
 /**
  * Describes an event as `{ source, label, text, tone }`, in the words of `swelkie show --timeline`.
  * `tone` is a CSS class. `source` is escaped, but `text` is not, so that it can be searched.
+ * `results` can replace the results of some operations, by their index.
  */
-export function describeEvent(run, event) {
+export function describeEvent(run, event, results = {}) {
   const kind = run.events.kind[event];
   const subject = run.events.subject[event];
   if (kind === EVENT.send) return describeSend(run, subject);
   if (kind === EVENT.arrival) return describeArrival(run, subject);
-  if (isOperationEvent(kind)) return describeOperationEvent(run, kind, subject);
+  if (isOperationEvent(kind)) return describeOperationEvent(run, kind, subject, results[subject]);
   return describeNote(run, kind, subject);
 }
 
@@ -57,10 +58,10 @@ function shortOutcome(run, row) {
   return "";
 }
 
-function describeOperationEvent(run, kind, operation) {
+function describeOperationEvent(run, kind, operation, result) {
   const { client, node, f, fIndex, outcome, input, output, error } = run.operations;
   const label = kind === EVENT.invocation ? "invoke" : OUTCOMES[outcome[operation]];
-  const value = label === "ok" ? output(operation) : input(operation);
+  const value = label === "ok" ? (result ?? output(operation)) : input(operation);
 
   const words = [`operation ${operation} on ${endpointName(run, node[operation])}:`, f[fIndex[operation]]];
   const name = transactionName(run, operation);

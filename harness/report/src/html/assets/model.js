@@ -43,6 +43,7 @@ export async function loadRun(read = embeddedReader()) {
     operations,
     events,
     propagation: header.propagation && readPropagation(file, header),
+    citedResults: (anomaly) => header.cited_results[anomaly],
     anomalyValue: (anomaly) => header.anomaly_values[anomaly] ?? -1,
     exampleValues: header.example_values,
     latencyLimits: header.latency_limits,
