@@ -365,7 +365,7 @@ fn warn_if_unreplicated(
     }
 }
 
-/// Returns a phrase for the headline: the models that hold, or the weakest that are violated.
+/// Returns a phrase for the headline: the models that hold, or some that are violated.
 fn summary(
     analysis: &Analysis,
     models: &[Model],
@@ -383,10 +383,16 @@ fn summary(
         Validity::Invalid => {
             let kinds = analysis.anomalies.by_kind.keys();
             let violated = models::ruled_out(kinds.filter(|kind| is_forbidden(models, kind)));
-            let weakest = list_names(&models::weakest(&violated));
-            Some(format!(
-                "the history violates {weakest} and every stronger model"
-            ))
+            let weakest = models::weakest(&violated);
+
+            // Say nothing about still weaker models. They were not checked, and may be violated too.
+            let mut implied = models.to_vec();
+            implied.retain(|model| violated.contains(model) && !weakest.contains(model));
+            let mut text = format!("the history violates {}", list_names(&weakest));
+            if !implied.is_empty() {
+                text += &format!(", and therefore {}", list_names(&implied));
+            }
+            Some(text)
         }
         Validity::Unknown => None,
     }
