@@ -293,6 +293,23 @@ fn only_an_added_test_explores_thread_races() {
 }
 
 #[test]
+fn crash_gets_no_advice_about_locks() {
+    let project = Project::new();
+    project.write_script(
+        "node",
+        r#"read line; echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'
+           read line; echo '{"src":"n0","dest":"c0","body":{"type":"topology_ok","in_reply_to":2}}'
+           read line; exit 3"#,
+    );
+    let run = project.run("suite 'glomers/3a burst' --bin ./node --sim --seed 1 --no-store");
+    assert!(
+        run.stdout.contains("delivered to it was `broadcast`"),
+        "{run}"
+    );
+    assert!(!run.stdout.contains("These mistakes"), "{run}");
+}
+
+#[test]
 fn one_bug_is_explained_once() {
     let project = Project::new();
     let run = project.run(

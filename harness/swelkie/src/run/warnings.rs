@@ -1,5 +1,6 @@
 //! Warnings about options whose effect shows only after the run.
 
+use std::env;
 use std::ffi::OsStr;
 use std::path::Path;
 
@@ -11,6 +12,7 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{Key, RunSpec};
 use swelkie_store::report::{Warning, WarningKind};
 
+use crate::environment::is_inherited;
 use crate::plan::Resolved;
 
 /// Returns a warning if the run reached the operation limit before its time limit.
@@ -82,10 +84,11 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
     let has_failed = matches!(outcome.end_reason, EndReason::StartFailed { .. });
     // Ignore an exit with status 0, because a program that lacks a variable would exit with an
     // error.
-    let has_exited_early = outcome
-        .exits
-        .iter()
-        .any(|exit| exit.is_before_init && exit.report.status != Exit::Code(0));
+    let has_exited_early = outcome.exits.iter().any(|exit| {
+        exit.is_before_init
+            && exit.report.status != Exit::Code(0)
+            && may_lack_variable(&exit.report.stderr_tail)
+    });
     if !has_failed || !has_exited_early || !spec.sim() || spec.builtin.is_some() {
         return None;
     }
@@ -95,8 +98,58 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
     Some(Warning::new(WarningKind::Option, text).about(Key::Sim.name()))
 }
 
+/// Returns `true` unless `stderr` gives a cause that has nothing to do with the environment. A missing
+/// variable shows in its name, or in a module, library or command that is not found.
+fn may_lack_variable(stderr: &str) -> bool {
+    const SIGNS: [&str; 10] = [
+        "environ",
+        "notpresent",
+        "not set",
+        "unbound",
+        "not found",
+        "no module",
+        "cannot find",
+        "can't locate",
+        "cannot load",
+        "shared librar",
+    ];
+    let is_withheld =
+        |name: &str| name.len() > 1 && env::var_os(name).is_some() && !is_inherited(name);
+
+    // Every panic of Rust mentions this variable.
+    let mut lines = stderr
+        .lines()
+        .filter(|line| !line.contains("RUST_BACKTRACE"));
+    stderr.trim().is_empty()
+        || lines.any(|line| {
+            let lowercase = line.to_lowercase();
+            SIGNS.iter().any(|sign| lowercase.contains(sign))
+                || line
+                    .split(|each: char| !each.is_alphanumeric() && each != '_')
+                    .any(is_withheld)
+        })
+}
+
 /// Returns `true` if `argument` names a file in the current directory, but was not made absolute.
 fn is_unresolved_path(argument: &OsStr) -> bool {
     let path = Path::new(argument);
     path.is_relative() && path.exists() && resolve_argument(argument, Path::new("")) == argument
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn environment_is_suspected_only_if_stderr_leaves_room_for_that() {
+        let panic = "not yet implemented\nnote: run with `RUST_BACKTRACE=1` environment variable";
+        for (stderr, expected) in [
+            ("", true),
+            ("ModuleNotFoundError: No module named 'redis'", true),
+            ("CARGO_PKG_NAME is required", true),
+            ("NameError: name 'MAX_SIZE' is not defined", false),
+            ("SyntaxError: invalid syntax", false),
+            (panic, false),
+        ] {
+            assert_eq!(super::may_lack_variable(stderr), expected, "{stderr}");
+        }
+    }
 }

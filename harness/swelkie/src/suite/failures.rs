@@ -5,7 +5,7 @@ use std::path::Path;
 
 use itertools::Itertools as _;
 use maud::html;
-use swelkie_checkers::{AnomalyKind, Validity};
+use swelkie_checkers::{AnomalyKind, Validity, ViolationKind};
 use swelkie_lab::interval::Confidence;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::percent;
@@ -269,7 +269,8 @@ fn only_lacks_answers(report: &Report) -> bool {
 }
 
 /// Returns the mistakes that an added test is meant to catch. Leaves them out if an `earlier` test
-/// had one of the same symptoms, because the bug then does not depend on what this test adds.
+/// had one of the same symptoms, because the bug then does not depend on what this test adds. A crash
+/// has its own explanation.
 fn typical_mistakes<'a>(test: &TestResults<'a>, earlier: &[TestResults]) -> Option<&'a str> {
     let (_, mistakes) = test.test.added.as_deref()?.split_once('\n')?;
     let report = failed_report(test)?;
@@ -280,7 +281,14 @@ fn typical_mistakes<'a>(test: &TestResults<'a>, earlier: &[TestResults]) -> Opti
         .filter_map(failed_report)
         .any(|other| ran_same_code(report, other) && !own.is_disjoint(&symptoms(other)));
     let never_started = report.milestones.zero.is_none();
-    if is_known || never_started || only_lacks_answers(report) || report.has_heavy_traffic() {
+    let crashed = AnomalyKind::Violation(ViolationKind::Crashed);
+    let has_crashed = report.anomalies.iter().any(|each| each.kind == crashed);
+    if is_known
+        || never_started
+        || has_crashed
+        || only_lacks_answers(report)
+        || report.has_heavy_traffic()
+    {
         return None;
     }
     Some(mistakes)
