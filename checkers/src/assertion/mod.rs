@@ -13,9 +13,11 @@ mod relative;
 use std::fmt;
 
 use swelkie_protocol::text::{alternatives, short};
-use swelkie_protocol::units::{UnitError, parse_duration, parse_percent};
+use swelkie_protocol::units::{UnitError, parse_duration, parse_percent, parse_size};
 
-use crate::catalog::{Description, Direction, MEDIAN, MetricCatalog, MetricKind, describe};
+use crate::catalog::{
+    Description, Direction, MEDIAN, MetricCatalog, MetricKind, counts_bytes, describe,
+};
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
 use crate::transactions;
@@ -93,6 +95,8 @@ enum Reason {
     ExpectedDuration(String),
     #[error("{0} is not a duration; remove the time unit")]
     UnexpectedDuration(String),
+    #[error("a share is at most 1; did you mean `{}%`?", short(.0))]
+    ShareAboveOne(String),
     #[error("{0} is a count; remove the `%`")]
     UnexpectedPercent(String),
 }
@@ -101,7 +105,7 @@ enum Reason {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum OperandError {
     #[error(transparent)]
-    Duration(#[from] UnitError),
+    Unit(#[from] UnitError),
     #[error("`{}` is not a number with an optional unit, such as `20`, `600ms` or `99%`", short(.0))]
     NotANumber(String),
 }
@@ -125,15 +129,17 @@ impl From<String> for Assertion {
 fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
     let (name, comparison, value) = split_condition(text)?;
 
-    let condition = if let Some(bound) = relative::parse_resolved(value) {
+    let condition = if let Some(bound) = relative::parse_resolved(&name, value) {
         Condition::Resolved(Limit::new(comparison, bound))
     } else if relative::mentions_baseline(value) {
-        Condition::Relative(relative::parse(comparison, value).ok_or(Reason::Margin)?)
+        Condition::Relative(relative::parse(&name, comparison, value).ok_or(Reason::Margin)?)
     } else {
-        let operand = match parse_operand(value).map_err(Reason::Operand)? {
-            Operand::Plain(share) if describe(&name).kind == MetricKind::Share => {
-                Operand::Percent(share)
+        let is_share = describe(&name).kind == MetricKind::Share;
+        let operand = match parse_operand(&name, value).map_err(Reason::Operand)? {
+            Operand::Plain(share) if is_share && share > 1.0 => {
+                return Err(Reason::ShareAboveOne(value.to_owned()));
             }
+            Operand::Plain(share) if is_share => Operand::Percent(share),
             operand => operand,
         };
         Condition::Fixed(Limit::new(comparison, operand))
@@ -178,7 +184,8 @@ fn split_operator(condition: &str) -> Result<(Comparison, &str), Reason> {
     }
 }
 
-fn parse_operand(value: &str) -> Result<Operand, OperandError> {
+/// Parses the right-hand side of a limit on the metric called `name`.
+fn parse_operand(name: &str, value: &str) -> Result<Operand, OperandError> {
     match value.parse::<f64>() {
         Ok(number) if number.is_finite() => return Ok(Operand::Plain(number)),
         Ok(_) => return Err(OperandError::NotANumber(value.to_owned())),
@@ -188,14 +195,19 @@ fn parse_operand(value: &str) -> Result<Operand, OperandError> {
         return Ok(Operand::Percent(fraction));
     }
 
-    // Parse the value as a duration only if it looks like one. The error for a duration lists the
-    // time units, which would be confusing otherwise.
-    let resembles_duration = value.contains(char::is_numeric) && !value.ends_with('%');
-    if !resembles_duration {
-        return Err(OperandError::NotANumber(value.to_owned()));
+    if counts_bytes(name) && !value.ends_with('%') {
+        return Ok(Operand::Plain(parse_size(value)? as f64));
     }
-    let time = parse_duration(value, None)?;
-    Ok(Operand::Time(time.as_nanos() as f64))
+
+    // The error for a duration lists the time units, which would be confusing for any other value.
+    let is_time = describe(name).kind == MetricKind::Duration;
+    match parse_duration(value, None) {
+        Ok(time) => Ok(Operand::Time(time.as_nanos() as f64)),
+        Err(error) if is_time && value.contains(char::is_numeric) && !value.ends_with('%') => {
+            Err(error.into())
+        }
+        Err(_) => Err(OperandError::NotANumber(value.to_owned())),
+    }
 }
 
 #[doc(hidden)]
@@ -536,6 +548,23 @@ mod tests {
             reason(&format!("{count} < 3%")),
             Reason::UnexpectedPercent(count.into())
         );
+    }
+
+    #[test]
+    fn limit_is_parsed_in_the_unit_of_its_metric() {
+        let limit = Assertion::from("net.busiest-node.bytes < 10KB").limit();
+        assert_eq!(limit.unwrap().operand(), Operand::Plain(10_000.0));
+        let relative = Assertion::from("net.servers.bytes-per-op <= baseline + 1KiB");
+        assert!(relative.margin().is_some());
+
+        for (text, expected) in [
+            ("net.servers.bytes < 10 apples", "is not a size"),
+            ("net.servers.msgs-per-op < 10KB", "is not a number"),
+            ("availability >= 99", "did you mean `99%`?"),
+        ] {
+            let error = Assertion::from(text).verify(&catalog()).unwrap_err();
+            assert!(error.to_string().contains(expected), "{error}");
+        }
     }
 
     #[test]

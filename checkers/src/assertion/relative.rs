@@ -71,13 +71,13 @@ impl fmt::Display for Margin {
 }
 
 /// Parses a margin such as `+ 10%` or `- 50ms`. No margin is the same as 0%.
-fn parse_margin(text: &str) -> Option<Operand> {
+fn parse_margin(name: &str, text: &str) -> Option<Operand> {
     let (sign, size) = match text.split_at_checked(1) {
         Some(("+", size)) => (1.0, size),
         Some(("-", size)) => (-1.0, size),
         _ => return text.is_empty().then_some(Operand::Percent(0.0)),
     };
-    Some(match parse_operand(size.trim()).ok()? {
+    Some(match parse_operand(name, size.trim()).ok()? {
         Operand::Plain(number) => Operand::Plain(sign * number),
         Operand::Percent(share) => Operand::Percent(sign * share),
         Operand::Time(nanos) => Operand::Time(sign * nanos),
@@ -90,20 +90,20 @@ pub(super) fn mentions_baseline(value: &str) -> bool {
 }
 
 /// Parses a `value` such as `baseline + 10%`.
-pub(super) fn parse(comparison: Comparison, value: &str) -> Option<Margin> {
+pub(super) fn parse(name: &str, comparison: Comparison, value: &str) -> Option<Margin> {
     let text = value.strip_prefix(KEYWORD)?.trim();
     Some(Margin {
-        limit: Limit::new(comparison, parse_margin(text)?),
+        limit: Limit::new(comparison, parse_margin(name, text)?),
         text: text.to_owned(),
     })
 }
 
 /// Returns the bound of a `value` such as `440 (baseline 400 + 10%)`. Stored runs can have a limit
 /// in this form, which an earlier release had worked out for their seed.
-pub(super) fn parse_resolved(value: &str) -> Option<Operand> {
+pub(super) fn parse_resolved(name: &str, value: &str) -> Option<Operand> {
     let (bound, origin) = value.strip_suffix(')')?.split_once('(')?;
     origin.strip_prefix(KEYWORD)?;
-    parse_operand(bound.trim()).ok()
+    parse_operand(name, bound.trim()).ok()
 }
 
 /// Formats the change from `old` to `new`, such as `+12%`. Returns `None` for a change from zero,

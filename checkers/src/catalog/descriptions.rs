@@ -223,6 +223,12 @@ pub fn as_time_to_all(name: &str) -> Option<String> {
     Some(format!("{workload}.propagation.time-to-all.{statistic}"))
 }
 
+/// Returns `true` if the unit of the metric called `name` is a byte.
+#[must_use]
+pub fn counts_bytes(name: &str) -> bool {
+    matches("**.bytes*", name)
+}
+
 /// Returns `true` if the metric called `name` is one of those that are most often used in limits:
 /// outcomes of operations, costs of messages, and tail latencies.
 #[must_use]

@@ -12,7 +12,7 @@ use crate::metrics::{Metric, Metrics};
 
 pub use descriptions::{
     Description, Direction, FIRST_SUCCESS, RECOVERY_TIME, STABLE_LATENCY, Source, TIME_TO_ALL,
-    TIME_TO_REPLY, as_time_to_all, describe, is_key_metric, label,
+    TIME_TO_REPLY, as_time_to_all, counts_bytes, describe, is_key_metric, label,
 };
 
 /// The version of the rules by which runs are measured. Results record it, and those that lack it
