@@ -320,7 +320,7 @@ fn guess_interpreter(file: &Path, text: &str) -> Option<&'static str> {
 
     match file.extension().and_then(OsStr::to_str) {
         Some("py") => return Some("python3"),
-        Some("js" | "mjs" | "cjs") => return Some("node"),
+        Some("js" | "mjs" | "cjs" | "ts" | "mts" | "cts") => return Some("node"),
         Some("rb") => return Some("ruby"),
         Some("pl") => return Some("perl"),
         _ => {}
@@ -505,6 +505,7 @@ mod tests {
             ("heredoc", "exec python3 - <<END\nimport sys\nEND\n", "sh"),
             ("node.py", "x = 1\n", "python3"),
             ("node.js", "x = 1\n", "node"),
+            ("node.ts", "type Id = string;\n", "node"),
             ("late", "\n#!/usr/bin/env python3\nimport sys\n", "python3"),
             ("module", "import fs from 'fs';\n", "node"),
             ("common", "let fs = require('fs');\n", "node"),
