@@ -171,6 +171,10 @@ impl Nemesis {
         self.schedule_end(due, index);
 
         let action = self.activations[index].action.clone();
+        self.last_edge = now;
+        if !matches!(action, Action::Process { forever: true, .. }) {
+            self.ongoing.insert(index);
+        }
         self.prepare_restarts(&action, target.fleet, cx);
         match action {
             Action::Link {
@@ -207,7 +211,7 @@ impl Nemesis {
 
     /// Ends the activation of an instantaneous fault, which has no end step.
     fn end_at_once(&mut self, now: Time, due: Time, index: usize) {
-        self.activations[index].record.end = Some(now);
+        self.record_end(now, index);
         self.note_ended(due, index);
     }
 
@@ -315,12 +319,12 @@ impl Nemesis {
                 return;
             }
             Action::Process { nodes, fault, .. } => {
-                activation.record.end = Some(now);
+                self.record_end(now, index);
                 cx.emit(Effect::FaultEnds);
                 self.end_process_fault(now, index, &nodes, &fault, target.fleet, cx);
             }
             Action::Link { .. } => {
-                activation.record.end = Some(now);
+                self.record_end(now, index);
                 cx.emit(Effect::FaultEnds);
                 self.end_link_fault(now, index, target.network);
             }

@@ -147,6 +147,10 @@ pub(crate) struct Nemesis {
     states: Vec<FaultState>,
     /// The first activation of each fault, whether or not it has happened, then all later ones.
     activations: Vec<Activation>,
+    /// The indices of the activations that have started and will end.
+    ongoing: BTreeSet<usize>,
+    /// The latest time at which an activation started or ended.
+    last_edge: Time,
     steps: BTreeSet<(Time, Step)>,
     /// The indices of the faults that have yet to be armed, by the name in their `after`.
     successors: BTreeMap<Option<String>, Vec<usize>>,
@@ -206,6 +210,8 @@ impl Nemesis {
             cluster,
             states: vec![FaultState::default(); faults.len()],
             activations,
+            ongoing: BTreeSet::new(),
+            last_edge: Time::ZERO,
             steps: BTreeSet::new(),
             successors,
             watches: Vec::new(),
@@ -423,14 +429,18 @@ impl Nemesis {
     /// Returns the latest time at which a fault was active, or [`Time::ZERO`] if none has started.
     /// A permanent kill counts only at its start.
     pub(crate) fn last_active(&self, now: Time) -> Time {
-        let times = self.activations.iter().filter_map(|activation| {
-            let start = activation.record.start?;
-            Some(match activation.action {
-                Action::Process { forever: true, .. } => start,
-                _ => activation.record.end.unwrap_or(now),
-            })
-        });
-        times.max().unwrap_or(Time::ZERO)
+        if self.ongoing.is_empty() {
+            self.last_edge
+        } else {
+            now
+        }
+    }
+
+    /// Records that the activation with this `index` has ended.
+    fn record_end(&mut self, now: Time, index: usize) {
+        self.activations[index].record.end = Some(now);
+        self.ongoing.remove(&index);
+        self.last_edge = now;
     }
 
     /// Returns the start and the end of each fault that has acted on processes, such as a pause.

@@ -321,8 +321,8 @@ impl Nemesis {
             fleet.complete_change(now, change, call.answer, cx);
         }
 
+        self.record_end(now, index);
         let record = &mut self.activations[index].record;
-        record.end = Some(now);
         if call.answer == Answer::Refused && call.is_unsupported {
             let name = short(call.request.name());
             let reason = format!("no node that was asked supports the action `{name}`");

@@ -21,6 +21,10 @@ use crate::kinds::FaultEffect;
 use crate::plan::{Fault, MAX_FAULTS};
 use crate::reactive::Reactive;
 
+/// The limit on the repeats of a fault on links, multiplied by the number of nodes. The record of each
+/// repeat lists the nodes at both ends of its links.
+const MAX_LISTED_NODES: u128 = 5_000_000;
+
 /// The parts of a fault that can differ between the occurrences of one `[[fault]]` table.
 struct Occurrence {
     at: Duration,
@@ -197,6 +201,14 @@ impl Resolver<'_> {
 
         if count > MAX_FAULTS as u128 {
             let message = format!("`every` generates {count} faults; the limit is {MAX_FAULTS}");
+            return Err(error_at(every.span(), message).with_label("expected a longer duration"));
+        }
+        let nodes = self.cluster.nodes.len() as u128;
+        if matches!(entry.effect, FaultEffect::Link(_)) && count * nodes > MAX_LISTED_NODES {
+            let message = format!(
+                "`every` generates {count} faults on the links of {nodes} nodes; the limit for that many nodes is {}",
+                MAX_LISTED_NODES / nodes
+            );
             return Err(error_at(every.span(), message).with_label("expected a longer duration"));
         }
         Ok(count as u32)

@@ -176,3 +176,24 @@ fn control_characters_are_escaped() {
     ]);
     assert!(!rendered.contains(['\u{1b}', '\u{7}']), "{rendered:?}");
 }
+
+#[test]
+fn repeats_of_a_network_fault_are_limited_by_the_size_of_the_cluster() {
+    let resolve_for = |kind: &str, nodes| {
+        let text = format!(
+            "fault = [{{ kind = '{kind}', targets = 'next', for = '5ms', every = '100ms' }}]"
+        );
+        resolve(
+            &parse("faults.toml", &text).unwrap(),
+            &cluster(nodes),
+            Seed(7),
+        )
+    };
+    assert!(resolve_for("partition", 1000).is_ok());
+    assert!(resolve_for("kill", 10_000).is_ok());
+    let error = resolve_for("partition", 10_000).unwrap_err().to_line();
+    assert!(
+        error.contains("the limit for that many nodes is 500"),
+        "{error}"
+    );
+}

@@ -247,7 +247,8 @@ impl LogBuffer {
 }
 
 struct EventReader<'a> {
-    report: &'a Report,
+    /// The index of each fault of the report, by its name, `true` for its start, and the time.
+    faults: BTreeMap<(&'a str, bool, Time), usize>,
     window: Window,
     /// The number of events that have been read.
     sequence: usize,
@@ -257,8 +258,14 @@ struct EventReader<'a> {
 
 impl<'a> EventReader<'a> {
     fn new(report: &'a Report, options: &HtmlOptions) -> EventReader<'a> {
+        let mut faults = BTreeMap::new();
+        for (index, record) in report.faults.iter().enumerate().rev() {
+            for (is_start, time) in [(true, record.start), (false, record.end)] {
+                faults.extend(time.map(|time| ((&*record.name, is_start, time), index)));
+            }
+        }
         EventReader {
-            report,
+            faults,
             window: options.window,
             sequence: 0,
             logs: LogBuffer {
@@ -301,13 +308,11 @@ impl<'a> EventReader<'a> {
         let mut note = self.note(kind, time, format!("{} ({})", fault.summary, fault.name));
 
         // A fault that repeats has one record for each occurrence, all with the same name.
-        note.fault = self.report.faults.iter().position(|record| {
-            let edge_time = match fault.edge {
-                FaultEdge::Start => record.start,
-                FaultEdge::End => record.end,
-            };
-            edge_time == Some(Time(time)) && record.name == fault.name
-        });
+        let is_start = fault.edge == FaultEdge::Start;
+        note.fault = self
+            .faults
+            .get(&(&*fault.name, is_start, Time(time)))
+            .copied();
         self.events.notes.push(note);
     }
 

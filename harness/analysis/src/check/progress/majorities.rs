@@ -270,6 +270,12 @@ fn names<'a>(owned: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {
 
 /// Returns the windows within `period` that cannot be extended. They may overlap.
 fn windows(all: &Quorum, mut impairments: Vec<Impairment>, period: Range<Nanos>) -> Vec<Window> {
+    // Each alternative costs a copy of a candidate. So drop those that no majority can spare, such as
+    // the large side of a partition, and the impairments that need not rule out any node.
+    impairments.retain_mut(|impairment| {
+        impairment.alternatives.retain(|nodes| all.can_spare(nodes));
+        !impairment.alternatives.iter().any(Nodes::is_empty)
+    });
     impairments.sort_by_key(|impairment| impairment.period.start);
     let ends = impairments.iter().map(|impairment| impairment.period.end);
     let starts: BTreeSet<Nanos> = ends.chain([period.start]).collect();
