@@ -85,7 +85,7 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
             bail_usage!("--save-baseline needs the shards of `swelkie test` or `swelkie suite`");
         }
 
-        if let Err(error) = merged.gather_runs(store) {
+        if let Err(error) = merged.gather_runs(store, harness) {
             eprintln!(
                 "warning: cannot copy the runs into {}: {error}",
                 store.display()

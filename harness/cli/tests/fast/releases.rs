@@ -152,6 +152,13 @@ fn shards_merge_as_they_did() {
             let mut expected = read_json(&project, &format!("merged-{kind}.json"));
             // This names the release that has merged the shards.
             expected.as_object_mut().unwrap().remove("run");
+            // A merge copies the regression test of a hunt, and names the copy.
+            if let Some(test) = expected.pointer_mut("/findings/0/regression_test") {
+                let original = test.as_str().unwrap();
+                let copy = original.replace("shards/hunt/", "merged/");
+                assert_eq!(project.read(&copy), project.read(original));
+                *test = copy.into();
+            }
             assert_includes(&merged.json(), &expected, kind);
         }
         assert_eq!(

@@ -184,8 +184,18 @@ fn equal_findings_are_combined() {
     assert_eq!(merged.status, 1, "{merged}");
 
     let json = merged.json();
-    let regression_test = json["findings"][0]["regression_test"].as_str().unwrap();
+
+    // The commands of a finding need nothing from the shards.
+    std::fs::remove_dir_all(project.path("artifacts")).unwrap();
+    let finding = &json["findings"][0];
+    let regression_test = finding["regression_test"].as_str().unwrap();
     assert_eq!(project.run(&format!("suite {regression_test}")).status, 1);
+    assert_eq!(
+        project
+            .run_printed(finding["command"].as_str().unwrap())
+            .status,
+        1
+    );
     assert!(project.path("store/hunt/1-1/hunt.html").is_file());
     assert_eq!(without_locations(json), without_locations(expected));
 }

@@ -9,34 +9,61 @@ use std::path::{Path, PathBuf};
 use swelkie_report::render::REPORT;
 use swelkie_store::import::import_run;
 use swelkie_store::report::Report;
+use swelkie_store::{output, regular_file};
 
-use super::Merged;
+use super::relocate::Relocation;
+use super::{HuntShard, Merged};
+use crate::harness::Harness;
+use crate::search::create_hunt_directory;
 use crate::suite::{RunOutcome, RunResult};
 
 impl Merged {
     /// Copies the runs that have a report into `store`, and makes the results refer to the copies.
+    /// `harness` formats the commands of a hunt.
     ///
     /// # Errors
     /// Returns an error if a run cannot be copied. The results then refer to its original.
-    pub fn gather_runs(&mut self, store: &Path) -> io::Result<()> {
+    pub fn gather_runs(&mut self, store: &Path, harness: &Harness) -> io::Result<()> {
         match self {
             Merged::Suite(merge) => {
                 for run in &mut merge.results.runs {
                     gather_result(run, store)?;
                 }
             }
-            Merged::Hunt(merge) => {
-                for finding in &mut merge.results.report.findings {
-                    let directory = finding.report.run.directory.as_deref();
-                    if let Some(copy) = copy_if_reported(directory, store)? {
-                        refer_to(copy, &mut finding.report);
-                    }
-                }
-            }
+            Merged::Hunt(merge) => gather_findings(&mut merge.results, store, harness)?,
             Merged::Experiments(_) => {}
         }
         Ok(())
     }
+}
+
+/// Copies all that the commands of a hunt's findings need, so that the shards can be deleted.
+fn gather_findings(hunt: &mut HuntShard, store: &Path, harness: &Harness) -> io::Result<()> {
+    let directory = create_hunt_directory(store, hunt.spec.seed().0)?;
+    hunt.report.directory = Some(directory.clone());
+
+    for finding in &mut hunt.report.findings {
+        let test = &mut finding.regression_test;
+        let copy = directory.join(test.file_name().unwrap_or_default());
+        *test = output::write_keeping_earlier(&copy, regular_file::read(test)?)?;
+
+        let original = finding.report.run.directory.clone();
+        if let Some(copy) = copy_if_reported(original.as_deref(), store)?
+            && let Some(old_store) = original.as_ref().and_then(|run| run.ancestors().nth(2))
+        {
+            let relocation = Relocation {
+                old_store,
+                new_store: store,
+                harness,
+            };
+            relocation.move_report(&mut finding.report);
+            refer_to(copy, &mut finding.report);
+        }
+        for related in finding.symptoms.values_mut() {
+            *related = import_run(related, store)?;
+        }
+    }
+    Ok(())
 }
 
 fn gather_result(run: &mut RunResult, store: &Path) -> io::Result<()> {
