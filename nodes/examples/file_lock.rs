@@ -9,7 +9,6 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use rustix::fs::{FlockOperation, flock};
 use serde_json::{Value, json};
 use tracing::info_span;
 use tracing_subscriber::prelude::*;
@@ -53,7 +52,7 @@ fn increment(path: &Path) -> io::Result<u64> {
         .truncate(false)
         .open(path)?;
     // Closing the file releases the lock.
-    info_span!("wait for lock").in_scope(|| flock(&file, FlockOperation::LockExclusive))?;
+    info_span!("wait for lock").in_scope(|| file.lock())?;
 
     let _span = info_span!("update").entered();
     let mut text = String::new();

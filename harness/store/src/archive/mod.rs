@@ -23,7 +23,6 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::FlockOperation;
 use swelkie_checkers::{Nanos, Validity};
 use swelkie_protocol::text::excerpt;
 
@@ -294,7 +293,9 @@ fn finished_state(report: &Report) -> RunState {
 /// Returns `true` if a process is still writing the run. See [`store`](crate::store).
 fn is_locked(directory: &Path) -> bool {
     regular_file::open(&directory.join(HISTORY)).is_ok_and(|history| {
-        let locked = rustix::fs::flock(&history, FlockOperation::NonBlockingLockShared);
-        locked == Err(rustix::io::Errno::WOULDBLOCK)
+        matches!(
+            history.try_lock_shared(),
+            Err(std::fs::TryLockError::WouldBlock)
+        )
     })
 }

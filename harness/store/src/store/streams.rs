@@ -5,7 +5,6 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
-use rustix::fs::FlockOperation;
 use swelkie_engine::Omitted;
 use swelkie_engine::journal::Batch;
 use swelkie_protocol::Time;
@@ -39,7 +38,7 @@ impl Streams {
         let history = create_file(&directory.join(HISTORY))?;
         // The lock marks the run as in progress, and is released however this process exits. Errors
         // are ignored because some file systems do not support locks.
-        let _ = rustix::fs::flock(&history, FlockOperation::NonBlockingLockExclusive);
+        let _ = history.try_lock();
 
         let messages = create_file(&directory.join(MESSAGES))?;
         let events = create_file(&directory.join(EVENTS))?;
