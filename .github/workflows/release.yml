@@ -25,7 +25,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: |
           version=$(harness/packaging/version)
           if [ "$GITHUB_EVENT_NAME" = push ] && [ "$GITHUB_REF_NAME" != "v$version" ]; then
@@ -59,7 +59,7 @@ jobs:
           - { target: x86_64-apple-darwin, runner: macos-15-intel }
           - { target: aarch64-apple-darwin, runner: macos-15 }
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - run: harness/packaging/build ${{ matrix.target }}
       - name: Test the wheel
@@ -70,7 +70,7 @@ jobs:
           test "$(swelkie --version | cut -d ' ' -f 2)" = "$(harness/packaging/version)"
           # shellcheck disable=SC2086
           swelkie $SMOKE_TEST
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: wheel-${{ matrix.target }}
           path: harness/packaging/dist
@@ -92,8 +92,8 @@ jobs:
     env:
       ARCHITECTURE: ${{ matrix.architecture }}
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v7
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: wheel-${{ matrix.architecture }}-unknown-linux-gnu
           path: harness/packaging/dist
@@ -103,7 +103,7 @@ jobs:
           # shellcheck disable=SC2086
           docker run --rm "swelkie:$ARCHITECTURE" $SMOKE_TEST
           docker save --output "image-$ARCHITECTURE.tar" "swelkie:$ARCHITECTURE"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.architecture }}
           path: image-*.tar
@@ -120,7 +120,7 @@ jobs:
       notes: ${{ steps.inventory.outputs.notes }}
       has-image: ${{ steps.inventory.outputs.has-image }}
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: "{wheel,image}-*"
           path: dist
@@ -165,7 +165,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: wheel-*
           path: dist
@@ -184,7 +184,7 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: wheel-*
           path: dist
@@ -203,7 +203,7 @@ jobs:
     permissions:
       packages: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: image-*
           merge-multiple: true

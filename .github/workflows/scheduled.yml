@@ -17,7 +17,7 @@ jobs:
     env:
       SWELKIE_FULL_TESTS: 1
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - name: Install the runtimes
         run: |
@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - run: cargo build --release --locked --examples -p swelkie-nodes
       - run: cargo bench --locked -p swelkie-cli --bench hunt -- --seeds 3 --runs 40 --min-found 91
@@ -51,7 +51,7 @@ jobs:
       PROPTEST_RNG_SEED: ${{ github.run_id }}
       SWELKIE_FULL_TESTS: 1
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - run: |
           echo "::notice::To reproduce: SWELKIE_FULL_TESTS=1 PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED cargo test --workspace --profile full-tests"
@@ -66,13 +66,13 @@ jobs:
       matrix:
         target: [history, node_output, schedule]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - run: cargo install --locked cargo-fuzz
       - run: harness/fuzz/run ${{ matrix.target }}
       - name: Upload the failing input
         if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}
           path: target/fuzz/${{ matrix.target }}-*
@@ -90,7 +90,7 @@ jobs:
           - { runner: ubuntu-latest, command: cargo test --workspace --locked }
           - { runner: macos-latest, command: RUST_TEST_THREADS=3 cargo test --workspace --locked }
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
         with:
           rust: stable
@@ -102,7 +102,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: EmbarkStudios/cargo-deny-action@v2
         with:
           command: check advisories

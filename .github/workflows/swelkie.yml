@@ -73,7 +73,7 @@ jobs:
       shards: ${{ steps.plan.outputs.shards }}
     steps:
       - name: Check out Swelkie
-        uses: actions/checkout@v5
+        uses: actions/checkout@v7
         with:
           repository: ${{ inputs.repository }}
           ref: ${{ inputs.ref }}
@@ -89,7 +89,7 @@ jobs:
 
       - name: Restore the cached binary
         id: cache
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: ~/.swelkie
           key: swelkie-${{ runner.os }}-${{ runner.arch }}-${{ steps.plan.outputs.commit }}
@@ -101,7 +101,7 @@ jobs:
           cargo +1.100.1 install --locked --path harness/cli --root "$HOME/.swelkie"
 
       - name: Pass the binary to the other jobs
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ inputs.artifact }}-binary
           path: ~/.swelkie/bin/swelkie
@@ -120,10 +120,10 @@ jobs:
         shard: ${{ fromJSON(needs.build.outputs.shards) }}
     steps:
       - name: Check out the nodes
-        uses: actions/checkout@v5
+        uses: actions/checkout@v7
 
       - name: Download Swelkie
-        uses: actions/download-artifact@v7
+        uses: actions/download-artifact@v8
         with:
           name: ${{ inputs.artifact }}-binary
           path: ${{ runner.temp }}
@@ -169,7 +169,7 @@ jobs:
 
       - name: Upload the stored runs
         if: failure() || (always() && inputs.shards > 1)
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ inputs.shards > 1 && format('{0}-shard-{1}', inputs.artifact, matrix.shard) || inputs.artifact }}
           # Exclude the `latest` symlinks, which would be uploaded as copies.
@@ -191,13 +191,13 @@ jobs:
     timeout-minutes: ${{ inputs.timeout-minutes }}
     steps:
       - name: Download Swelkie
-        uses: actions/download-artifact@v7
+        uses: actions/download-artifact@v8
         with:
           name: ${{ inputs.artifact }}-binary
           path: ${{ runner.temp }}
 
       - name: Download the shards
-        uses: actions/download-artifact@v7
+        uses: actions/download-artifact@v8
         with:
           pattern: ${{ inputs.artifact }}-shard-*
           path: swelkie-shards
@@ -209,7 +209,7 @@ jobs:
 
       - name: Upload the merged results
         if: failure()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ inputs.artifact }}
           # The page in swelkie-store links to the runs in swelkie-shards.

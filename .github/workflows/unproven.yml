@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       # The ARM runner has no browser, and Ubuntu packages Chromium only as a snap.
       - name: Install Chromium
@@ -45,7 +45,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - uses: mamba-org/setup-micromamba@v3
       - run: .ci/systems
@@ -55,7 +55,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       # The runner has three cores and stalls often, and the live tests have real timeouts.
       - run: RUST_TEST_THREADS=3 cargo test --workspace --locked --no-fail-fast
@@ -65,7 +65,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - run: .ci/cross
 
@@ -80,7 +80,7 @@ jobs:
           - { architecture: x86-64, runner: ubuntu-24.04 }
           - { architecture: ARM, runner: ubuntu-24.04-arm }
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: docker build --tag swelkie --file harness/packaging/Dockerfile .
       # The runners use AppArmor, under which only a privileged container can mount /proc.
       - name: Simulate a Python node

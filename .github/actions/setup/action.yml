@@ -27,7 +27,7 @@ runs:
     - uses: actions/setup-python@v6
       with:
         python-version: "3.11"
-    - uses: actions/setup-node@v6
+    - uses: actions/setup-node@v7
       with:
         node-version: "26"
     # Simulation isolates nodes in user namespaces, which Ubuntu restricts by default.
