@@ -65,7 +65,7 @@ const RUST_TUTORIAL: &str = "gossip-in-rust.md";
 /// Separator between the outputs of consecutive commands.
 const SEPARATOR: &str = "\u{1}";
 
-/// Returns the README, the map of the code, the recipes for contributors and the guide's pages, by path.
+/// Returns the README, the pages for contributors and the guide's pages, by path.
 fn pages() -> BTreeMap<PathBuf, String> {
     let harness = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let guide = fs::read_dir(harness.join("guide")).unwrap();
@@ -75,6 +75,7 @@ fn pages() -> BTreeMap<PathBuf, String> {
         .chain([
             harness.join("../README.md"),
             harness.join("README.md"),
+            harness.join("ARCHITECTURE.md"),
             harness.join("../.github/CONTRIBUTING.md"),
         ])
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
@@ -465,7 +466,7 @@ fn paths_in_the_repository_exist() {
 /// Unlike the previous test, this one also rejects a path that does not start at the root.
 #[test]
 fn tour_of_the_code_names_existing_files() {
-    let page = include_str!("../../guide/architecture.md");
+    let page = include_str!("../../ARCHITECTURE.md");
     let tour = page
         .split("\n## ")
         .find(|section| section.starts_with("Following one value"))
@@ -510,10 +511,13 @@ fn summary_lists_every_page() {
         .map(|path| path.file_name().unwrap().to_str().unwrap())
     {
         let listed = summary.contains(&format!("({name})"));
-        assert!(
-            listed || ["README.md", "SUMMARY.md", "CONTRIBUTING.md"].contains(&name),
-            "{name}"
-        );
+        let unlisted = [
+            "README.md",
+            "SUMMARY.md",
+            "CONTRIBUTING.md",
+            "ARCHITECTURE.md",
+        ];
+        assert!(listed || unlisted.contains(&name), "{name}");
     }
 }
 
