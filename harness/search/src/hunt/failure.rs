@@ -7,6 +7,9 @@
 //! that explains the loss.
 //!
 //! An *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
+//!
+//! Failures stay apart if they probably are different bugs: if the analysis has found different
+//! reasons for them, if different assertions failed, or if nodes crashed at different places.
 
 use std::sync::Arc;
 use std::time::Duration;

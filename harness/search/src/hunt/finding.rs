@@ -2,6 +2,14 @@
 //!
 //! A run is *confirmed* once it has failed with the full waits, which the search shortens. An
 //! *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
+//!
+//! The findings are shrunk one at a time, starting with the most serious, because the time may run
+//! out. Lost data comes first, and is followed by other violations of safety, wrong final states,
+//! crashes, and a cluster that stops answering.
+//!
+//! The note that a finding needs an optional fault appears only once shrinking has finished. Until
+//! then, the failure may still turn out not to need the fault. The regression test leaves out the
+//! optional faults without which the run still failed, so a repair does not have to survive them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -5,6 +5,14 @@
 //! losses, and a run with a lower rate draws other operations. Some steps therefore first write
 //! what happened into the schedule, and then remove single operations and messages from it.
 //!
+//! | in the original run | in the small run |
+//! |---|---|
+//! | random operations | a list of operations, or a lower rate if the list would be too long |
+//! | random losses, duplicates and delays | a few faults that affect one message each |
+//! | a fault that starts at each event | a fault that starts at some of those events |
+//! | a fault that lasts until an event | a fault that lasts for a fixed time |
+//! | a fault on whole links | a fault on one type of message on one link, if that is enough |
+//!
 //! | module | responsibility |
 //! |---|---|
 //! | `shrinker` | the order of the steps, and delta debugging |
@@ -15,6 +23,12 @@
 //!
 //! If the result is still large, simulated candidates are also tried with other seeds. A live
 //! candidate is always retried, because it may fail only intermittently.
+//!
+//! A live run is first tried in simulation, where shrinking is faster.
+//!
+//! A program may build a tree or choose a hub by the names of the nodes. When a node is removed,
+//! the others are therefore renumbered, which gives a cluster that `--node-count` could have
+//! started. Names that start at `n1`, as in Maelstrom, still start there, and other names are kept.
 
 mod messages;
 mod outage;

@@ -7,6 +7,10 @@
 //!
 //! Add a row only if it finds a bug that the [random runs](super::RANDOM) miss, or if it models a
 //! published bug. The section "Hunt" in the guide's benchmarks says how to measure that.
+//!
+//! Some patterns aim at a cluster with a leader, and others at a cluster without one. Profiling can
+//! mistake one kind for the other, so a few runs still use the patterns for the other kind. If the
+//! nodes talk only over TCP, no run duplicates their messages, because TCP would hide the copies.
 
 use swelkie_faults::Change;
 use swelkie_faults::FaultKind::{
