@@ -5,6 +5,22 @@
 //! Ten clients use one store, which is either correct or returns stale reads near the end. The
 //! command uses one core and may use 3 GB of memory. Its time should be linear in the history's
 //! size.
+//!
+//! # Results
+//! The times are medians from a virtual machine with two AMD EPYC cores, on which single runs vary
+//! by up to 50%.
+//!
+//! | history | operations | time |
+//! |---|---|---|
+//! | `lin-kv`, one key, unique values | 1,000,000 | 1.3 s |
+//! | `lin-kv`, 100 keys, repeated values | 100,000 | 0.10 s |
+//! | `kafka` | 500,000 | 2.7 s |
+//! | `txn-list-append` | 1,000,000 | 7.9 s |
+//! | `txn-rw-register` | 1,000,000 | 9.3 s |
+//!
+//! Writes with an unknown outcome make a history harder to check. They make up 1% of the writes in
+//! the second row, and 5% in the other rows. For transaction histories of this size, the exact
+//! check of isolation may not finish.
 
 use std::collections::BTreeMap;
 use std::fs::File;

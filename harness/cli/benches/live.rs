@@ -11,6 +11,20 @@
 //!
 //! This benchmark does not use divan, which times a fixed amount of work: a live run lasts for a
 //! fixed time, and its results are the work done and the CPU time used.
+//!
+//! # Results
+//! The times are medians from a virtual machine with two AMD EPYC cores, on which single runs vary
+//! by up to 50%.
+//!
+//! | benchmark | throughput | CPU time of the harness |
+//! |---|---|---|
+//! | 5 nodes that pass 320 messages around a ring | 1.1 M messages/s | 0.76 µs per message |
+//! | `echo` on one node, 1 client | 45,000 operations/s | 21 µs per operation |
+//! | `echo` on one node, 10 clients | 240,000 operations/s | 4.1 µs per operation |
+//! | `echo` on one node, 50 clients | 230,000 operations/s | 3.5 µs per operation |
+//!
+//! In the first row, the harness writes its journal, and reaches 75% of the relay's throughput.
+//! With a single client, the limit is the time that the operating system takes to wake the node up.
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
 #![allow(missing_docs)]
 

@@ -4,6 +4,15 @@
 //!
 //! Each read returns all values, so the history grows quadratically. The benchmark alternates runs
 //! with and without the HTML report. It needs Linux and GNU time.
+//!
+//! # Results
+//! Five processes of `flood` are simulated at 100 operations per second. The figures are the
+//! medians of three runs on a busy 2 GHz Xeon.
+//!
+//! | flags | CPU time | peak memory | on disk |
+//! |---|--:|--:|--:|
+//! | `--no-report` | 42 s | 45 MiB | 601 MiB |
+//! | none | 50 s | 106 MiB | 608 MiB |
 
 use std::process::{Command, Stdio};
 

@@ -4,6 +4,8 @@
 //!     cargo bench -p swelkie-cli --bench virtual_time [-- node.go]
 //!
 //! A runtime that is not installed is an error, so name the programs to measure.
+//!
+//! With the argument `scaling`, the benchmark uses many files, threads and sockets instead.
 
 mod notes;
 #[path = "../tests/common/runtimes.rs"]

@@ -3,6 +3,10 @@
 //!     cargo bench -p swelkie-lab --bench custom
 //!
 //! Both run the same trials. They take turns, so that changes in the machine's load affect both.
+//!
+//! # Results
+//! A copy takes 0.95 to 1.02 times as long as the built-in strategy, on a virtual machine with two
+//! AMD EPYC cores.
 
 use std::time::{Duration, Instant};
 

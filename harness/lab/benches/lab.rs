@@ -3,6 +3,16 @@
 //!     cargo bench -p swelkie-lab --bench lab
 //!
 //! Add `-- --include-ignored` for clusters of a million nodes.
+//!
+//! # Results
+//! The times are medians from a virtual machine with two AMD EPYC cores, on which single runs vary
+//! by up to 50%. Each broadcast uses one core.
+//!
+//! | cluster | constant latency | exponential latency |
+//! |---|---|---|
+//! | 25 nodes, fanout 11 | 5.8 µs (21 ns per message) | 32 µs (120 ns per message) |
+//! | 1,000 nodes, fanout 14 | 0.27 ms (19 ns per message) | 1.8 ms (130 ns per message) |
+//! | 100,000 nodes, fanout 19 | 35 ms (18 ns per message) | 0.67 s (350 ns per message) |
 
 use std::time::Duration;
 

@@ -4,6 +4,15 @@
 //!
 //! The nodes are built-in and run in this process. Messages are counted when they are sent. The
 //! time includes the nodes' JSON parsing and serialization.
+//!
+//! # Results
+//! The times are medians from a virtual machine with two AMD EPYC cores, on which single runs vary
+//! by up to 50%.
+//!
+//! | benchmark | without journal | with journal |
+//! |---|---|---|
+//! | 25 nodes that pass messages around a ring | 6.0 M messages/s | 3.9 M messages/s |
+//! | `flood` on 25 fully connected nodes, with checking | 2.5 M messages/s | 0.79 M messages/s |
 
 use std::time::Duration;
 

@@ -5,6 +5,15 @@
 //!
 //! The checkers take turns, so that both see the same load on the machine. Porcupine has a thread
 //! for each key. Swelkie has one thread, and its time includes deserializing the operations.
+//!
+//! # Results
+//! The table shows Swelkie's time divided by that of `porcupine-rs` 0.3, so a number below 1 means
+//! that Swelkie was faster. Each range covers six runs on two busy AMD EPYC cores.
+//!
+//! | clients | valid history | invalid history |
+//! |---|---|---|
+//! | 10 | 0.1 to 0.4 | 0.2 to 1.0 |
+//! | 50 | 0.7 to 1.2 | 0.4 to 1.0 |
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

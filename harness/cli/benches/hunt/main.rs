@@ -14,6 +14,19 @@
 //!
 //! The benchmark prints each hunt to stderr, and Markdown tables to stdout: the finds for each
 //! case, and the cost and the failing runs of each pattern and background.
+//!
+//! # Results
+//! The section "Hunt" in the guide's benchmarks has the totals for `--seeds 3 --runs 40`. A nightly
+//! job fails if fewer than 91 of those 126 hunts find their bug. To test the nodes without their
+//! bugs, pass `--correct --budget 600`.
+//!
+//! The patterns account for many of the finds. With `--seeds 1 --budget 10` on an AMD EPYC core,
+//! hunts find 34 to 36 of the 41 bugs that clients can observe. With only random faults
+//! (`--without patterns`), they find 20.
+//!
+//! To see what individual patterns contribute, switch them off by name, as in
+//! `--without bridge,churn`. For the published bugs of `nodes/libraries/bugs.py`, put the same list
+//! in the environment variable `SWELKIE_HUNT_WITHOUT`.
 
 mod measure;
 mod patterns;

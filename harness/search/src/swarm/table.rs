@@ -6,7 +6,7 @@
 //! effects: a restart, for example, clears the state that a long partition has built up.
 //!
 //! Add a row only if it finds a bug that the [random runs](super::RANDOM) miss, or if it models a
-//! published bug. The section "Hunt" in the guide's benchmarks says how to measure that.
+//! published bug. `harness/cli/benches/hunt/main.rs` says how to measure that.
 //!
 //! Some patterns aim at a cluster with a leader, and others at a cluster without one. Profiling can
 //! mistake one kind for the other, so a few runs still use the patterns for the other kind. If the
