@@ -1,6 +1,11 @@
 //! Finds out what the nodes are sending, and whether they seem to send it without end.
 //!
 //! Heavy traffic is no anomaly, because a correct node can cause it too. Nothing here affects a run.
+//!
+//! The messages on each link are counted in the last second of the run. Endless gossip can get
+//! simulated nodes throttled, which leaves few messages in that second, so the second before each
+//! node is first throttled is checked too. Slow gossip goes unnoticed: a single value that circles
+//! with a latency of 3 ms or more stays below the limit.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

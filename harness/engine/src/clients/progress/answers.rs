@@ -10,6 +10,20 @@
 //!   n1      ok   ok   ··   ··   ··   ··   ··        n1      ··   ··   ok   ok   ok   ok
 //!        n1 has stopped answering                        n1 has replaced n0 as the leader
 //! ```
+//!
+//! The error `temporarily-unavailable` does not show that every member is meant to answer, because
+//! a follower may send it during an election.
+//!
+//! # Limits
+//! Missing a stuck member is better than reporting a correct one. A member is not reported if:
+//!
+//! - Another node stays down, or a fault has deleted the member's data.
+//! - It joined the cluster later, and has never served this kind of request.
+//! - It still answers some requests of that kind. For example, its `cas` handler hangs whenever it
+//!   would succeed, but replies if the old value does not match.
+//! - It ignores `commit_offsets` in `kafka`, but all messages were sent to the same key.
+//! - Too few answers show that every member is meant to answer. That can happen if a member gets
+//!   stuck within its first few requests, or if members forward requests and faults are frequent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
