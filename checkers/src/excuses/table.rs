@@ -1,5 +1,16 @@
 //! The table that says which circumstances of a run excuse which classes of anomaly. The nodes are
 //! to blame for any anomaly that it does not excuse.
+//!
+//! If the whole cluster made no progress, its own nodes are all those that should have served the
+//! requests. Some circumstances are reported under narrower conditions than their names suggest:
+//!
+//! - `PeerDown`: the node fails to restart, it normally talks to peers, or no majority is left.
+//! - `RespondsToPeers`: the node does not ignore a kind of request that all nodes used to answer.
+//! - `StoresNothing`: the node saves nothing to disk, to a service or to another node.
+//! - `OnlyCopy` and `NoPath`: the corrupted node has stopped working. `NoPath` is no excuse with
+//!   `--availability majority`.
+//! - `EarlierOutage`: no fault caused the outage. In a simulation, it lasted at least half of the
+//!   recovery time and at least a tenth of the time limit.
 
 use super::CircumstanceKind::{
     self, AllAdaptersSilent, BackingOff, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError,
