@@ -37,6 +37,10 @@
 //! longer. If a tick leads to anything that depends on its moment, the tracer records
 //! [`Nondeterminism`].
 //!
+//! # Pipes
+//! For a user other than root, Linux limits the memory of all pipes together, to 64 MiB by default.
+//! Each node needs 96 KiB for its stdin, stdout and stderr, so there is room for about 680 nodes.
+//!
 //! # Examples
 //!
 //! Run a node until it exits or blocks indefinitely:

@@ -11,6 +11,10 @@
 //!
 //! Lines, exits and stderr are handled with the same guarantees as in the [live](crate::live)
 //! driver. See [`swelkie_tracer`] for how programs are scheduled and how their clocks behave.
+//!
+//! At the end of a run, the nodes are stopped one after another. Once a node's stdin is closed,
+//! each of its system calls takes 50 µs, and a loop that waits without any system call counts as 50
+//! ms.
 
 mod driver;
 mod host;

@@ -11,6 +11,16 @@
 //! carry none of the program's data, but are ready whenever their simulated sockets are. To signal
 //! a hangup, the tracer closes its own end of a placeholder. The placeholder is then *detached*,
 //! and the tracer is no longer told when the program closes it.
+//!
+//! Tests check that these features give the same results and errors as on Linux:
+//!
+//! - Blocking and nonblocking calls, including `sendmsg`, `recvmsg`, `sendmmsg`, `recvmmsg`,
+//!   `sendfile` and `splice`.
+//! - `poll`, `select` and `epoll`, including edge-triggered `epoll`.
+//! - `shutdown`, resets, `SO_ERROR`, `SIGPIPE`, and calls that are interrupted by a signal.
+//! - The options `SO_RCVTIMEO`, `SO_SNDTIMEO`, `SO_REUSEADDR` and `SO_REUSEPORT`, `SO_LINGER` with
+//!   a time of zero, and `IP_PKTINFO` on received datagrams.
+//! - Sharing a socket through `dup`, `fork`, `exec` or `SCM_RIGHTS`.
 
 mod host;
 pub(crate) mod interfaces;
