@@ -31,8 +31,8 @@ jobs:
       - name: Build the template for strategies as its own crate
         run: BUILD=1 nodes/templates/tests/strategy.sh target/release/swelkie
 
-  # The guide's page "Benchmarks" has the usual total. Any change to the random numbers moves it by a
-  # few hunts, so the minimum leaves room for bad luck.
+  # harness/cli/benches/hunt/main.rs has the usual total. Any change to the random numbers moves it by
+  # a few hunts, so the minimum leaves room for bad luck.
   hunts:
     name: Hunts for seeded bugs
     runs-on: ubuntu-24.04

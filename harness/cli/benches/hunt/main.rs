@@ -16,9 +16,20 @@
 //! case, and the cost and the failing runs of each pattern and background.
 //!
 //! # Results
-//! The section "Hunt" in the guide's benchmarks has the totals for `--seeds 3 --runs 40`. A nightly
-//! job fails if fewer than 91 of those 126 hunts find their bug. To test the nodes without their
-//! bugs, pass `--correct --budget 600`.
+//! A model wrote the three nodes in `nodes/examples` and their bugs. Three more bugs of the Raft
+//! node are left out, because they need other flags than the defaults. Clients can observe every
+//! bug except `stale-count`, which shows only in an assertion at EOF. These are the totals with
+//! `--seeds 3 --runs 40`:
+//!
+//! | node | protocol | bugs | hunts that found their bug |
+//! |---|---|---|---|
+//! | `buggy_raft` | Raft, with its log on disk | 27 | 65 of 81 |
+//! | `buggy_paxos` | Paxos without a leader, run separately for each key | 7 | 18 of 21 |
+//! | `buggy_log` | a log that one node copies to the others, as in Kafka | 8 | 16 of 24 |
+//!
+//! The patterns were tuned on these same nodes, though with other seeds. Other seeds can change the
+//! totals by several hunts, so the nightly job fails only if fewer than 91 of the 126 hunts find
+//! their bug. To test the nodes without their bugs, pass `--correct --budget 600`.
 //!
 //! The patterns account for many of the finds. With `--seeds 1 --budget 10` on an AMD EPYC core,
 //! hunts find 34 to 36 of the 41 bugs that clients can observe. With only random faults
