@@ -15,6 +15,10 @@
 //! The `ClusterWorks` trial passes as soon as any one node serves each probe, which shows that the
 //! cluster works. The individual members are tested only after that, because until then a missing
 //! leader could explain their silence or their errors.
+//!
+//! In a run without faults, a member of a broadcast, set or counter may have rejected every write
+//! because it was still starting. `MemberBecomesReady` retries a write on that member for up to 10
+//! s, before the member counts toward the metric `nodes.never-answering`.
 
 use std::collections::BTreeSet;
 
