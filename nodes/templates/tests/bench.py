@@ -7,6 +7,14 @@ Several builds of Swelkie take turns, and must produce the same histories and jo
 passed to `swelkie suite`. Needs Go, Cargo and the tracer.
 """
 
+# With `target/release/swelkie --rounds 1` on a 2 GHz Xeon, all tests of a challenge take these CPU
+# seconds. The part that Swelkie itself uses is in parentheses.
+#
+#                                   3e        5b        6c
+#   Go, without the race detector   18 (11)   24 (16)   24 (15)
+#   Rust, as a debug build          14 (7)    32 (20)   26 (14)
+#   Python                          47 (12)   65 (30)   57 (25)
+
 import argparse
 import hashlib
 import os
