@@ -6,6 +6,7 @@
 //! 1,000 characters.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 use swelkie_protocol::text::excerpt;
 
 use crate::history::{History, Nanos, Outcome};
@@ -328,8 +329,9 @@ pub struct Dependency {
 }
 
 /// The kind of a dependency between two transactions (Adya, 1999).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum DependencyKind {
     /// The target overwrote, or appended after, a write of the source.
     Ww,
@@ -347,12 +349,6 @@ impl DependencyKind {
     /// Returns the name of the kind, such as `ww` or `realtime`.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            DependencyKind::Ww => "ww",
-            DependencyKind::Wr => "wr",
-            DependencyKind::Rw => "rw",
-            DependencyKind::Process => "process",
-            DependencyKind::Realtime => "realtime",
-        }
+        self.into()
     }
 }

@@ -8,6 +8,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use strum::VariantArray;
 
 use crate::violation_kind::ViolationKind;
 
@@ -379,7 +380,7 @@ pub struct CycleKind {
 }
 
 /// A class of cycles, by the dependencies that they contain (Adya, 1999).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, VariantArray)]
 pub enum Phenomenon {
     /// Only write dependencies (ww).
     G0,
@@ -405,13 +406,7 @@ pub enum CycleOrder {
 }
 
 impl Phenomenon {
-    const ALL: [Self; 5] = [
-        Self::G0,
-        Self::G1c,
-        Self::GSingle,
-        Self::GNonadjacent,
-        Self::G2,
-    ];
+    const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Returns the kind of anomaly for cycles of this class that need `order`.
     #[must_use]

@@ -2,12 +2,16 @@
 
 use serde::de::value::{Error, StrDeserializer};
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 /// A kind of protocol violation, ordered from most to least severe.
 ///
 /// The names returned by [`ViolationKind::as_str`] appear in `results.json` and must be stable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, IntoStaticStr,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum ViolationKind {
     /// The process could not be started.
     SpawnFailed,
@@ -34,6 +38,7 @@ pub enum ViolationKind {
     NotJson,
     /// Several JSON objects on one line.
     #[serde(rename = "several-objects-on-a-line")]
+    #[strum(serialize = "several-objects-on-a-line")]
     SeveralObjects,
     /// JSON that is not a message.
     NotAMessage,
@@ -51,9 +56,11 @@ pub enum ViolationKind {
     UnknownDestination,
     /// A message whose `src` is another endpoint, as when a node relays a message unchanged.
     #[serde(rename = "forged-src")]
+    #[strum(serialize = "forged-src")]
     ForgedSource,
     /// A message whose `src` does not exist.
     #[serde(rename = "unknown-src")]
+    #[strum(serialize = "unknown-src")]
     UnknownSource,
     /// A message or a successful reply with a field that the protocol does not define.
     ExtraField,
@@ -126,36 +133,7 @@ impl ViolationKind {
     /// Returns the name used in reports and `results.json`, such as `not-json`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            ViolationKind::SpawnFailed => "spawn-failed",
-            ViolationKind::Crashed => "crashed",
-            ViolationKind::InitTimeout => "init-timeout",
-            ViolationKind::InitRejected => "init-rejected",
-            ViolationKind::TopologyTimeout => "topology-timeout",
-            ViolationKind::TopologyRejected => "topology-rejected",
-            ViolationKind::DeadThread => "dead-thread",
-            ViolationKind::NotServing => "not-serving",
-            ViolationKind::StdoutClosed => "stdout-closed",
-            ViolationKind::StdinClosed => "stdin-closed",
-            ViolationKind::NotJson => "not-json",
-            ViolationKind::SeveralObjects => "several-objects-on-a-line",
-            ViolationKind::NotAMessage => "not-a-message",
-            ViolationKind::IncompleteLine => "incomplete-line",
-            ViolationKind::LineTooLong => "line-too-long",
-            ViolationKind::BlankLine => "blank-line",
-            ViolationKind::MalformedMessage => "malformed-message",
-            ViolationKind::NotARequest => "not-a-request",
-            ViolationKind::UnknownDestination => "unknown-destination",
-            ViolationKind::ForgedSource => "forged-src",
-            ViolationKind::UnknownSource => "unknown-src",
-            ViolationKind::ExtraField => "extra-field",
-            ViolationKind::InvalidId => "invalid-id",
-            ViolationKind::DuplicateInitOk => "duplicate-init-ok",
-            ViolationKind::MalformedReply => "malformed-reply",
-            ViolationKind::InconsistentReply => "inconsistent-reply",
-            ViolationKind::UnexpectedReply => "unexpected-reply",
-            ViolationKind::LateReply => "late-reply",
-        }
+        self.into()
     }
 
     pub(crate) fn from_name(name: &str) -> Option<ViolationKind> {

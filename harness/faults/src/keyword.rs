@@ -20,6 +20,7 @@ use rand::RngExt as _;
 use rand::seq::SliceRandom;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 use swelkie_network::EndpointSet;
 use swelkie_protocol::{Rng, Seed};
 
@@ -34,9 +35,21 @@ pub(crate) const NEXT: &str = "next";
 
 /// A keyword for a random choice of nodes.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+    VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Keyword {
     /// One node.
     One,
@@ -55,26 +68,10 @@ pub enum Keyword {
 }
 
 impl Keyword {
-    pub(crate) const ALL: [Keyword; 7] = [
-        Keyword::One,
-        Keyword::Minority,
-        Keyword::MinorityThird,
-        Keyword::Majority,
-        Keyword::MajoritiesRing,
-        Keyword::All,
-        Keyword::Random,
-    ];
+    pub(crate) const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     pub(crate) fn name(self) -> &'static str {
-        match self {
-            Keyword::One => "one",
-            Keyword::Minority => "minority",
-            Keyword::MinorityThird => "minority-third",
-            Keyword::Majority => "majority",
-            Keyword::MajoritiesRing => "majorities-ring",
-            Keyword::All => "all",
-            Keyword::Random => "random",
-        }
+        self.into()
     }
 
     pub(crate) fn parse(name: &str) -> Option<Keyword> {

@@ -1,14 +1,14 @@
 //! The kinds of fault, with their keys and defaults.
 //!
-//! To add a kind, add a variant in this module and an element in [`FaultKind::ALL`]. Code that
-//! depends on the kind should use an exhaustive `match` or one of the predicates here, so that the
-//! compiler points out what a new kind must extend.
+//! To add a kind, add a variant in this module. Code that depends on the kind should use an exhaustive
+//! `match` or one of the predicates here, so that the compiler points out what a new kind must extend.
 
 use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::VariantArray;
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::{Corruption, DamageMode, Synced, Unsynced};
 
@@ -18,7 +18,18 @@ use crate::operator::Request;
 
 /// The `kind` of a fault in a schedule file.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
@@ -313,27 +324,7 @@ const DEFAULT_CORRUPTION: ProcessFault = ProcessFault::Corrupt(Corruption {
 
 impl FaultKind {
     /// All kinds, in documentation order.
-    pub const ALL: [FaultKind; 19] = [
-        FaultKind::Partition,
-        FaultKind::OneWay,
-        FaultKind::Hold,
-        FaultKind::Loss,
-        FaultKind::Duplicate,
-        FaultKind::Reorder,
-        FaultKind::Latency,
-        FaultKind::Slow,
-        FaultKind::Bandwidth,
-        FaultKind::Reset,
-        FaultKind::Kill,
-        FaultKind::Stop,
-        FaultKind::Pause,
-        FaultKind::Restart,
-        FaultKind::Power,
-        FaultKind::Clock,
-        FaultKind::DiskError,
-        FaultKind::Corrupt,
-        FaultKind::Operator,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Returns the name, description, default effect and schedule keys of this kind.
     #[expect(clippy::too_many_lines, reason = "a table with one entry per kind")]

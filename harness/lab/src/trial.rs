@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use strum::VariantArray;
 use swelkie_protocol::{Peer, Seed, Time};
 
 use crate::interval::Proportion;
 
 /// A coverage level whose time is recorded for each rumor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
 pub enum Milestone {
     /// Half of the audience.
     P50,
@@ -22,12 +23,7 @@ pub enum Milestone {
 
 impl Milestone {
     /// All milestones, in ascending order.
-    pub const ALL: [Milestone; 4] = [
-        Milestone::P50,
-        Milestone::P90,
-        Milestone::P99,
-        Milestone::P100,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Returns the coverage in percent of the audience.
     #[must_use]

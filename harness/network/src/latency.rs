@@ -14,6 +14,7 @@ use rand::distr::{OpenClosed01, Uniform};
 use rand_distr::{Distribution, Exp, Normal};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use strum::IntoStaticStr;
 use swelkie_protocol::Rng;
 use swelkie_protocol::text::closest;
 use swelkie_protocol::units::{
@@ -31,7 +32,8 @@ pub struct Latency {
 }
 
 /// The shape of a latency distribution.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum LatencyShape {
     /// Always the mean.
     Constant,
@@ -75,14 +77,7 @@ impl LatencyShape {
     /// Returns the name of the distribution.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            LatencyShape::Constant => "constant",
-            LatencyShape::Uniform => "uniform",
-            LatencyShape::Exponential => "exponential",
-            LatencyShape::Normal { .. } => "normal",
-            LatencyShape::LogNormal { .. } => "lognormal",
-            LatencyShape::Pareto { .. } => "pareto",
-        }
+        self.into()
     }
 
     /// Parses a distribution name followed by an optional parameter, which may be in parentheses.

@@ -1,10 +1,14 @@
 //! The mistakes with offsets that the history of a `kafka` run can prove.
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 /// A pattern in the offsets of sends and polls that explains anomalies of a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum OffsetMistake {
     /// Every polled offset differs from the acknowledged one by the same amount.
     OffsetShifted,
@@ -22,12 +26,6 @@ impl OffsetMistake {
     /// Returns the name of the mistake, such as `offset-shifted`.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            OffsetMistake::OffsetShifted => "offset-shifted",
-            OffsetMistake::OffsetRelative => "offset-relative",
-            OffsetMistake::PollSwapsPairs => "poll-swaps-pairs",
-            OffsetMistake::PollStartsEarly => "poll-starts-early",
-            OffsetMistake::PollStartsLate => "poll-starts-late",
-        }
+        self.into()
     }
 }

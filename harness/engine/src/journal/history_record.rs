@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use strum::IntoStaticStr;
 use swelkie_checkers::Nanos;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::json::Str;
@@ -54,8 +55,9 @@ pub struct OperationEvent<'a> {
 }
 
 /// The type of an [`OperationEvent`], as in Jepsen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum EventType {
     /// The operation began.
     Invoke,
@@ -71,12 +73,7 @@ impl EventType {
     /// Returns `invoke`, `ok`, `fail` or `info`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            EventType::Invoke => "invoke",
-            EventType::Ok => "ok",
-            EventType::Fail => "fail",
-            EventType::Info => "info",
-        }
+        self.into()
     }
 }
 

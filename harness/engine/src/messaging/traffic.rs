@@ -7,6 +7,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
+use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 use swelkie_network::{Endpoint, Layout, Role};
 use swelkie_protocol::units::short_size;
 use swelkie_protocol::{Body, Time};
@@ -31,9 +33,20 @@ impl Volume {
 
 /// The reason that a message was not delivered.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    IntoStaticStr,
+    VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum DropReason {
     /// Random packet loss.
     Loss,
@@ -53,28 +66,12 @@ pub enum DropReason {
 
 impl DropReason {
     /// All reasons.
-    pub const ALL: [DropReason; 7] = [
-        DropReason::Loss,
-        DropReason::Partition,
-        DropReason::NodeDown,
-        DropReason::UnknownDestination,
-        DropReason::ClientGone,
-        DropReason::NotARequest,
-        DropReason::NoSocket,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Returns the name used in the journal and in metrics, such as `node-down`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            DropReason::Loss => "loss",
-            DropReason::Partition => "partition",
-            DropReason::NodeDown => "node-down",
-            DropReason::UnknownDestination => "unknown-destination",
-            DropReason::ClientGone => "client-gone",
-            DropReason::NotARequest => "not-a-request",
-            DropReason::NoSocket => "no-socket",
-        }
+        self.into()
     }
 }
 

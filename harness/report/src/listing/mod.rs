@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
+use strum::VariantArray;
 use swelkie_checkers::Metric;
 use swelkie_protocol::text::{self, excerpt, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
@@ -173,7 +174,7 @@ pub(crate) fn state_label(state: RunState) -> String {
 }
 
 /// A column of the table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
 pub(crate) enum Column {
     Run,
     Verdict,
@@ -192,21 +193,7 @@ pub(crate) enum Column {
 
 impl Column {
     /// All columns, from left to right.
-    pub(crate) const ALL: [Column; 13] = [
-        Column::Run,
-        Column::Verdict,
-        Column::Test,
-        Column::Age,
-        Column::Start,
-        Column::Workload,
-        Column::Target,
-        Column::Mode,
-        Column::Faults,
-        Column::Seed,
-        Column::Operations,
-        Column::MessagesPerOperation,
-        Column::Duration,
-    ];
+    pub(crate) const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// The columns that are removed if the table is too wide, starting with the least important.
     const REMOVAL_ORDER: [Column; 10] = [

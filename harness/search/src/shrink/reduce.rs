@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use itertools::Itertools as _;
+use strum::VariantArray;
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_faults::{Action, Fault, ProcessFault, Reference};
 use swelkie_network::Latency;
@@ -190,7 +191,7 @@ pub(super) fn simplify_triggers(failing: &FailingRun) -> Vec<Setup> {
 }
 
 /// A change to the trigger or the message filter of a fault.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, VariantArray)]
 enum Simplification {
     /// Starts the fault at the time at which its trigger fired.
     StartByClock,
@@ -206,15 +207,7 @@ enum Simplification {
 }
 
 impl Simplification {
-    const ALL: [Simplification; 7] = [
-        Simplification::StartByClock,
-        Simplification::EndByClock,
-        Simplification::SkipNoEvent,
-        Simplification::FireOnce,
-        Simplification::SkipNoMessage,
-        Simplification::AffectFirstHalf,
-        Simplification::AffectSecondHalf,
-    ];
+    const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Simplifies a `fault` of the `failing` run, unless it lacks the part in question.
     fn apply(self, fault: &mut Fault, failing: &FailingRun) {

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
+use strum::IntoStaticStr;
 use swelkie_checkers::Nanos;
 
 use crate::timeline::{EventType, Operation};
@@ -93,7 +94,8 @@ impl StoredOperation {
 }
 
 /// The outcome of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Completion {
     /// The operation never completed.
     Pending,
@@ -109,12 +111,7 @@ impl Completion {
     /// Returns `pending`, `ok`, `fail` or `info`.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            Completion::Pending => "pending",
-            Completion::Ok => "ok",
-            Completion::Fail => "fail",
-            Completion::Info => "info",
-        }
+        self.into()
     }
 }
 

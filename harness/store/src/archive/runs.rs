@@ -6,13 +6,15 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use strum::{IntoStaticStr, VariantArray};
 
 use super::Archive;
 use crate::layout::RESULTS;
 
 /// The state of a stored run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, IntoStaticStr, VariantArray)]
 #[serde(into = "&'static str")]
+#[strum(serialize_all = "kebab-case")]
 pub enum RunState {
     /// The run finished with a valid verdict.
     Valid,
@@ -32,34 +34,12 @@ pub enum RunState {
 
 impl RunState {
     /// Every state, in declaration order.
-    pub const ALL: [RunState; 7] = [
-        RunState::Valid,
-        RunState::Invalid,
-        RunState::Unknown,
-        RunState::NotRun,
-        RunState::InProgress,
-        RunState::Killed,
-        RunState::Unreadable,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Returns the name used in JSON, command-line arguments and URLs.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            RunState::Valid => "valid",
-            RunState::Invalid => "invalid",
-            RunState::Unknown => "unknown",
-            RunState::NotRun => "not-run",
-            RunState::InProgress => "in-progress",
-            RunState::Killed => "killed",
-            RunState::Unreadable => "unreadable",
-        }
-    }
-}
-
-impl From<RunState> for &'static str {
-    fn from(state: RunState) -> Self {
-        state.name()
+        self.into()
     }
 }
 

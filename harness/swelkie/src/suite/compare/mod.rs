@@ -24,6 +24,7 @@ use std::io;
 use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use strum::VariantArray;
 use swelkie_checkers::Validity;
 use swelkie_lab::spreadsheet::{self, write_row};
 use swelkie_nodes::registry::NodeEntry;
@@ -36,7 +37,7 @@ use super::{Counts, Results, TestCase};
 pub use confirmation::Confirmation;
 
 /// A metric by which nodes are compared. Lower is better.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "kebab-case")]
 pub enum RankingMetric {
     /// The messages between nodes, per operation.
@@ -54,13 +55,7 @@ pub enum RankingMetric {
 
 impl RankingMetric {
     /// All metrics, in the order of their columns.
-    pub const ALL: [RankingMetric; 5] = [
-        RankingMetric::Messages,
-        RankingMetric::MedianLatency,
-        RankingMetric::MaxLatency,
-        RankingMetric::Bytes,
-        RankingMetric::Lost,
-    ];
+    pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.as_array().unwrap();
 
     /// Returns the name of the metric on the command line, and in JSON and CSV.
     #[must_use]
