@@ -12,11 +12,12 @@ use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::timestamp;
 use swelkie_store::archive::{Archive, Messages, Operations, RunState, Window};
 use swelkie_store::regular_file;
-use swelkie_store::report::{MergedTrace, Report};
+use swelkie_store::report::{Cause, MergedTrace, Report};
 
 use super::bodies::{BlockRange, Blocks};
 use super::columns::{ColumnRange, Columns};
 use super::events::Events;
+use super::findings::leading_anomaly;
 use super::index::{Endpoint, Endpoints, RowIndex};
 use super::operations::{self, ValueBudget};
 use super::propagation::{PropagationHeader, ValuePaths};
@@ -68,8 +69,8 @@ struct Header<'a> {
     cited_results: Vec<BTreeMap<usize, String>>,
     /// `true` if the run had not ended when the report was made.
     in_progress: bool,
-    /// The id of the value that each cause uses as its example, if any.
-    example_values: Vec<Option<ValueId>>,
+    /// For each cause, the index of its leading anomaly and the id of its example value, if any.
+    examples: Vec<(Option<usize>, Option<ValueId>)>,
     latency_limits: Vec<LatencyLimit>,
     omissions: &'a [String],
     end: Nanos,
@@ -286,7 +287,7 @@ impl<'a> Records<'a> {
                 .map(|anomaly| operations::cited_results(anomaly, &self.operations))
                 .collect(),
             in_progress: self.archive.state == RunState::InProgress,
-            example_values: self.example_values(),
+            examples: self.examples(),
             latency_limits: missed_latency_limits(report),
             omissions,
             end: self.archive.end(&self.operations, &self.messages),
@@ -295,13 +296,12 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// Returns the id of the value that each cause uses as its example, if any.
-    fn example_values(&self) -> Vec<Option<ValueId>> {
-        let causes = &self.archive.report.causes;
-        causes
-            .iter()
-            .map(|cause| self.paths.as_ref()?.find(cause.example.as_deref()?))
-            .collect()
+    /// Returns the leading anomaly and the example value of each cause.
+    fn examples(&self) -> Vec<(Option<usize>, Option<ValueId>)> {
+        let report = &self.archive.report;
+        let value = |cause: &Cause| self.paths.as_ref()?.find(cause.example.as_deref()?);
+        let example = |cause| (leading_anomaly(cause, &report.anomalies), value(cause));
+        report.causes.iter().map(example).collect()
     }
 
     /// Returns the id of the value that each anomaly refers to, if any.

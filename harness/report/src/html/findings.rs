@@ -56,7 +56,7 @@ impl<'a> Findings<'a> {
 
     fn cause(&self, cause: &Cause) -> Html {
         let listed = self.listed(cause);
-        let target = listed.first().map(|&(index, _)| url(index));
+        let target = leading_anomaly(cause, self.anomalies).map(url);
         let heading = counterexample::cause_heading(cause, self.anomalies, self.cluster);
 
         let description = cause.description(self.anomalies);
@@ -107,17 +107,22 @@ impl<'a> Findings<'a> {
             .unwrap_or_else(|| safe_line(split_first_sentence(&anomaly.text).0))
     }
 
-    /// Renders all anomalies in full. Drawings are large, so all but the first anomaly of each cause
-    /// are collapsed.
+    /// Renders all anomalies in full. Drawings are large, so all but the leading anomaly of each
+    /// cause are collapsed.
     pub(super) fn evidence(&self) -> Html {
         html! {
             @for cause in self.causes {
-                @if let Some((&first, rest)) = self.listed(cause).split_first() {
-                    ol { (self.anomaly(first)) }
+                @if let Some(leading) = leading_anomaly(cause, self.anomalies) {
+                    @let rest: Vec<_> = self.listed(cause).into_iter().filter(|&(index, _)| index != leading).collect();
+                    @let anomaly = &self.anomalies[leading];
+                    // If the checker has not listed the example, only the cause describes it.
+                    @let is_unlisted = cause.example.is_some() && cause.example != anomaly.value;
+                    @let text = if is_unlisted { cause.description(self.anomalies) } else { &anomaly.text };
+                    ol { (self.anomaly(leading, anomaly, text)) }
                     @if !rest.is_empty() {
                         details.further {
                             summary { (counted(rest.len() as u64, "more example", "more examples")) }
-                            ol { @for &other in rest { (self.anomaly(other)) } }
+                            ol { @for (index, other) in rest { (self.anomaly(index, other, &other.text)) } }
                         }
                     }
                 }
@@ -125,7 +130,7 @@ impl<'a> Findings<'a> {
         }
     }
 
-    fn anomaly(&self, (index, anomaly): (usize, &Anomaly)) -> Html {
+    fn anomaly(&self, index: usize, anomaly: &Anomaly, text: &str) -> Html {
         let metric = anomaly.metric.as_deref();
         let is_about_traffic = anomaly.kind == AnomalyKind::MessageStorm
             || metric.is_some_and(|name| describe(name).source == Source::Traffic);
@@ -135,8 +140,8 @@ impl<'a> Findings<'a> {
                 @if let Some(figure) = counterexample::figure(anomaly, self.cluster) {
                     (figure)
                 } @else {
-                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (page::with_code(&first_line(&anomaly.text))) }
-                    (further_lines(&anomaly.text))
+                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (page::with_code(&first_line(text))) }
+                    (further_lines(text))
                 }
             }
         }
@@ -150,6 +155,19 @@ impl<'a> Findings<'a> {
             .filter_map(|&index| Some((index, self.anomalies.get(index)?)))
             .collect()
     }
+}
+
+/// Returns the index of the anomaly that stands for `cause`: the one about its example, or else the
+/// placeholder that counts the example among the unlisted cases, or else the first.
+pub(super) fn leading_anomaly(cause: &Cause, anomalies: &[Anomaly]) -> Option<usize> {
+    let listed = cause.anomalies.iter().copied();
+    listed
+        .filter(|&index| index < anomalies.len())
+        .min_by_key(|&index| {
+            let Anomaly { value, omitted, .. } = &anomalies[index];
+            let example = cause.example.as_ref();
+            example.map(|example| (value.as_ref() != Some(example), omitted.is_none()))
+        })
 }
 
 /// Returns the URL of an anomaly within the page. `assets/findings.js` depends on this format.

@@ -241,3 +241,23 @@ test("chart of clients counts the operations as the summary does", async () => {
     assert.match(await textOf(page, "#clients .unit"), new RegExp(`^${report.metrics["ops.count"]} operations, and \\d+ extra`));
   });
 });
+
+test("tab of the anomaly shows the example that the cause names", async () => {
+  const args = "-w broadcast --builtin flood --sim --nemesis partition,kill --seed 3";
+  const path = reportPath(runWith(args.split(" "), { status: 1 }));
+  const { causes: [listed, unlisted], anomalies } = (await load(path)).report;
+  assert.notEqual(listed.example, anomalies[listed.anomalies[0]].value);
+  assert.ok(anomalies.every(({ value }) => value !== unlisted.example));
+
+  await withPage(path, {}, async (page) => {
+    await ready(page);
+    await openTab(page, "anomalies");
+    assert.ok((await textOf(page, ".anomaly:visible")).includes(await textOf(page, ".cause.current .sentence")));
+
+    await page.click(".cause >> nth=1");
+    await openTab(page, "anomalies");
+    assert.match(await textOf(page, ".anomaly:visible"), new RegExp(`sent value ${unlisted.example} to .*Path of value ${unlisted.example}`));
+    await page.click(".anomaly:visible button >> nth=-1");
+    await page.locator("#details .details").waitFor();
+  });
+});

@@ -4,13 +4,13 @@ import { lowerBound, upperBound } from "./bins.js";
 import { EVENT, isMessageEvent, isOperationEvent } from "./events.js";
 
 /** Returns the index of the anomaly with which the report opens, or -1. */
-export function firstAnomaly({ report }) {
-  return report.causes?.[0]?.anomalies[0] ?? -1;
+export function firstAnomaly({ examples }) {
+  return examples[0]?.anomaly ?? -1;
 }
 
-/** Returns the example value of the cause whose first anomaly has this index, or -1. */
-export function exampleValue({ report, exampleValues, propagation }, index) {
-  const value = exampleValues[report.causes.findIndex((cause) => cause.anomalies[0] === index)] ?? -1;
+/** Returns the example value of the cause whose leading anomaly has this index, or -1. */
+export function exampleValue({ examples, propagation }, index) {
+  const value = examples.find(({ anomaly }) => anomaly === index)?.value ?? -1;
   // The report of a very large run leaves out some values.
   return value < propagation?.values.count ? value : -1;
 }

@@ -4,7 +4,8 @@ import { exampleValue } from "./anomalies.js";
 import { operationList } from "./details.js";
 import { CELLS, cellState } from "./matrix.js";
 import { showAnomaly, showCause, showIncident } from "./navigation.js";
-import { hasPaths } from "./path.js";
+import { hasPaths, valuePath } from "./path.js";
+import { pathPanel } from "./path-panel.js";
 import { escapeText, unescapeJson } from "./text.js";
 import { view } from "./view.js";
 
@@ -74,8 +75,19 @@ export function mountFindings(run) {
     if (element && !element.querySelector("figure") && anomaly.operations?.length > 1) {
       element.append(operationList(run, anomaly, () => openInTimeline(run, index)));
     }
+
+    // The checker has not described an example that it only counted, so show the example's path.
+    const example = exampleValue(run, index);
+    if (example >= 0 && example !== run.anomalyValue(index) && hasPaths(run)) element.append(examplePath(run, index));
   }
   view.on("select", () => markSelectedAnomaly(run));
+}
+
+/** Builds the path of the example of the cause that this anomaly leads. Its links open the timeline. */
+function examplePath(run, index) {
+  const panel = pathPanel(run, valuePath(run, exampleValue(run, index)));
+  panel.addEventListener("click", (event) => event.target.matches("button") && revealTimeline());
+  return panel;
 }
 
 function openInTimeline(run, index) {

@@ -45,7 +45,7 @@ export async function loadRun(read = embeddedReader()) {
     propagation: header.propagation && readPropagation(file, header),
     citedResults: (anomaly) => header.cited_results[anomaly],
     anomalyValue: (anomaly) => header.anomaly_values[anomaly] ?? -1,
-    exampleValues: header.example_values,
+    examples: header.examples.map(([anomaly, value]) => ({ anomaly, value })),
     latencyLimits: header.latency_limits,
     uptimes: readUptimes(events, nodes.length, header.end),
     topology: header.topology && readTopology(file, header),
