@@ -117,7 +117,7 @@ fn summary(report: &Report, data: &ReportData) -> Html {
             (metrics::early_stop(report))
             (Findings::of_run(report).causes())
         }
-        // The panel is too narrow for the table of changes, which is in the tab "Run".
+        // The panel is too narrow for the table of changes, which is in a tab.
         @if let Some(changes) = &report.baseline {
             @let sentences = html! { @for text in baseline::sentences(changes) { p { (text) } } };
             (page::section("changes", "Compared with the baseline", sentences))
@@ -134,13 +134,23 @@ fn summary(report: &Report, data: &ReportData) -> Html {
 /// Returns the tabs. The script removes those for which it has nothing to draw.
 fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
     let mut tabs = Vec::new();
+    let mut changes = report.baseline.as_ref();
 
     // For a valid run, the chart of propagation comes first. Otherwise the matrix of nodes and
     // values does, because it shows which values are missing.
     let mut values = ["propagation", "matrix"];
     if !report.anomalies.is_empty() {
         values.reverse();
-        let evidence = Findings::of_run(report).evidence();
+        let evidence = html! {
+            (Findings::of_run(report).evidence())
+            // A limit on the baseline is judged after the run, so no cause lists its anomaly.
+            @for (index, anomaly) in report.anomalies.iter().enumerate() {
+                @if !report.causes.iter().any(|cause| cause.anomalies.contains(&index)) {
+                    p.prose { (safe_line(&anomaly.text)) }
+                    @if let Some(changes) = changes.take() { (baseline::render_table(changes, None)) }
+                }
+            }
+        };
         tabs.push(Tab::new("anomalies", "Anomaly", evidence));
     }
 
@@ -163,7 +173,7 @@ fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
     }
 
     let run = html! {
-        @if let Some(changes) = &report.baseline { (crate::summary::baseline::render_table(changes, None)) }
+        @if let Some(changes) = changes { (baseline::render_table(changes, None)) }
         (render_facts(&run_facts(report, data)))
         (page::section("result", "Result", metrics::key_metrics(report)))
         (faults(&report.faults))

@@ -261,3 +261,13 @@ test("tab of the anomaly shows the example that the cause names", async () => {
     await page.locator("#details .details").waitFor();
   });
 });
+
+test("missed limit on a baseline opens on the table of changes", async () => {
+  const args = "-w broadcast --sim --time-limit 3 --seed 1 --builtin".split(" ");
+  const limit = ["--baseline", runWith([...args, "flood"]), "--assert", "net.servers.msgs-per-op <= baseline"];
+  await withPage(reportPath(runWith([...args, "flood-retry", ...limit], { status: 1 })), {}, async (page) => {
+    await ready(page);
+    assert.match(await textOf(page, "#anomalies.current"), /Limit not met: messages per operation/);
+    await assertInView(page, "#anomalies tr.failed");
+  });
+});

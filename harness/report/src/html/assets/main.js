@@ -80,8 +80,8 @@ function reloadLater() {
 }
 
 /**
- * Opens the evidence for the first cause. If there is none, opens the flame graph, or else the tab
- * of values or of operations.
+ * Opens the evidence for the first cause. If there is none, opens the anomalies without a cause, the
+ * flame graph, or else the tab of values or of operations.
  */
 function showAnswer(run) {
   view.setEnd(run.end);
@@ -97,7 +97,8 @@ function showAnswer(run) {
   }
 
   showFirstOperations(run);
-  if (tabIds().includes("flame")) view.setTab("flame");
+  if (tabIds().includes("anomalies")) view.setTab("anomalies");
+  else if (tabIds().includes("flame")) view.setTab("flame");
   else if (run.propagation?.values.count > 0) view.setTab("values");
   else view.setTab(run.operations.count > 0 ? "operations" : "timeline");
 }
