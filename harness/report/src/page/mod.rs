@@ -252,10 +252,12 @@ pub(crate) fn advice(text: &str) -> Html {
     html! { strong { "Likely cause: " } (with_code(text)) }
 }
 
-/// Renders text in which backticks enclose code.
+/// Renders text in which backticks enclose code. Keeps every character, because the text may quote
+/// a node, whose backticks cannot be told from ours.
 pub(crate) fn with_code(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
+            @if index > 0 { "`" }
             @if index % 2 == 1 { code { (part) } } @else { (part) }
         }
     }

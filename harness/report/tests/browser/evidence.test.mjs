@@ -151,7 +151,7 @@ test("violation quotes text as text, and leads to the reply of its own node", as
     for (const [index, { node }] of violations.entries()) {
       await openTab(page, "run");
       const violation = page.locator(".violation").nth(index);
-      assert.match(await violation.innerText(), /"note": ?"Привет".* unexpected field note for the type echo_ok/);
+      assert.match(await violation.innerText(), /"note": ?"Привет".* unexpected field `note` for the type `echo_ok`/);
       await violation.locator(".jump").click();
       assert.match(await textOf(page, "#details h3"), new RegExp(`^echo_ok: ${node} → c`));
     }

@@ -7,7 +7,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } 
 import { join } from "node:path";
 import { test } from "node:test";
 import { expandFlatCharts, ready, settled, saveScreenshot, showWholeRun, textOf, withPage } from "./browser.mjs";
-import { runSwelkie, reportPath, runDirectory, RUNS, scratch, swelkie } from "./runs.mjs";
+import { NODES, runSwelkie, reportPath, runDirectory, RUNS, runWith, scratch, swelkie } from "./runs.mjs";
 
 const VERDICTS = { 0: "Valid", 1: "Invalid", 2: "Unknown" };
 
@@ -231,7 +231,21 @@ test("warning shows a quoted message as code, with its text unescaped", async ()
 
   await withPage(reportPath(directory), {}, async (page) => {
     await ready(page);
-    assert.equal(await textOf(page, "#warnings p"), 'n0 sent {"note":"с"}');
-    assert.equal(await textOf(page, "#warnings p + p"), 'and then "д"');
+    assert.equal(await textOf(page, "#warnings p"), 'n0 sent `{"note":"с"}`');
+    assert.equal(await textOf(page, "#warnings p + p"), 'and then `"д"`');
+  });
+});
+
+test("quoted output of a node keeps its backticks", async () => {
+  const line = "no field `id` in ```json, nor `";
+  const node = join(scratch(), "node");
+  writeFileSync(node, `#!/bin/sh\necho '${line}'\nexec ${join(NODES, "bad.py")} none\n`, { mode: 0o755 });
+  const run = runWith(["-w", "echo", "--bin", node, "--node-count", "1", "--time-limit", "1", "--seed", "1"]);
+
+  await withPage(reportPath(run), {}, async (page) => {
+    await ready(page);
+    const quotes = await page.locator("p", { hasText: "no field" }).allTextContents();
+    assert.ok(quotes.length > 0);
+    for (const quote of quotes) assert.ok(quote.includes(line), quote);
   });
 });

@@ -80,8 +80,8 @@ test("each missed limit has one sentence with one figure, and its own picture", 
     await ready(page);
     await settled(page);
     const [messages, latency] = await page.locator(".cause .sentence").allInnerTexts();
-    assert.match(messages, /^net\S+ < 2 does not hold: measured [\d.]+ messages per operation\.$/);
-    assert.match(latency, /^broadcast\S+ < 50ms does not hold: measured [\d.]+ ms to [\d.]+ ms max stable latency\.$/);
+    assert.match(messages, /^`net\S+ < 2` does not hold: measured [\d.]+ messages per operation\.$/);
+    assert.match(latency, /^`broadcast\S+ < 50ms` does not hold: measured [\d.]+ ms to [\d.]+ ms max stable latency\.$/);
     assert.match(await textOf(page, "#links .note"), /highest: \d+$/);
 
     await page.click(".cause >> nth=1");
@@ -105,7 +105,7 @@ test("rest of an explanation and the logs are one click away", async () => {
 test("misspelled field is not repeated as a violation", async () => {
   await withPage(reportPath("misspelled"), {}, async (page) => {
     await ready(page);
-    assert.equal((await page.locator("#summary").innerText()).match(/messages is missing/g).length, 1);
+    assert.equal((await page.locator("#summary").innerText()).match(/`messages` is missing/g).length, 1);
   });
 });
 
