@@ -92,3 +92,26 @@ test("back returns from the whole run to the filtered view", async () => {
     assert.deepEqual(await page.locator(".filter option:checked").allTextContents(), ["n1", "broadcast"]);
   });
 });
+
+for (const [tab, axis] of [["timeline", "time"], ["timeline", "order"], ["network", "time"]]) {
+  test(`back returns from the whole run to a zoom (${tab}, ${axis})`, async () => {
+    await withPage(reportPath("lost"), {}, async (page) => {
+      await ready(page);
+      await showWholeRun(page);
+      await page.getByLabel(/^axis/).selectOption(axis);
+      await openTab(page, tab);
+      for (const key of ["+", "+", "ArrowRight"]) {
+        await page.locator(`#${tab} .timeline`).first().press(key);
+        await settled(page);
+      }
+      const zoomed = page.url();
+      await page.click("#whole-run");
+      await settled(page);
+      assert.notEqual(page.url(), zoomed);
+
+      await page.goBack();
+      await settled(page);
+      assert.equal(page.url(), zoomed);
+    });
+  });
+}

@@ -1,5 +1,5 @@
 // Keeps the view and the URL fragment in sync, so that a view survives a reload and can be shared as
-// a link, and the back button returns to the previous tab, anomaly, value, filter or message.
+// a link, and the back button returns to the previous tab, anomaly, value, filter, zoom or message.
 
 import { firstAnomaly } from "./anomalies.js";
 import { hasEventOrder } from "./axis.js";
@@ -68,8 +68,10 @@ export function syncWithUrl(run) {
 function currentPlace() {
   const { anomaly, excerpt, value, row } = view.selection;
   const { endpoint, type, search } = view.settings;
-  // A search gets one entry, and not one for each letter.
-  return { subject: [view.tab, anomaly, excerpt, value, endpoint, type, search !== ""].join(), row };
+  const diagram = view.axis === "order" ? view.order : view;
+  // A search gets one entry, and not one for each letter. Likewise, a zoom gets one for all its steps.
+  const subject = [view.tab, anomaly, excerpt, value, endpoint, type, search !== "", diagram.isZoomed, view.charts.isZoomed];
+  return { subject: subject.join(), row };
 }
 
 /** Shows the view that a URL fragment describes, if it describes one. */

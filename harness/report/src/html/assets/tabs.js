@@ -44,8 +44,7 @@ function mountWholeRunButton(run) {
   });
 
   const update = () => {
-    const { window, end } = view.charts;
-    const hasZoomedChart = window.to - window.from < end && document.getElementById(view.tab).querySelector(".plot");
+    const hasZoomedChart = view.charts.isZoomed && document.getElementById(view.tab).querySelector(".plot");
     button.hidden = view.tab !== "timeline" && !hasZoomedChart;
   };
   for (const event of ["tab", "charts"]) view.on(event, update);

@@ -38,6 +38,11 @@ class Viewport {
     this.onChange = onChange;
   }
 
+  /** True if the window shows only a part of the axis. */
+  get isZoomed() {
+    return this.window.from > 0 || this.window.to < this.end;
+  }
+
   /** Sets the end of the axis, which bounds the window, and shows the whole axis. */
   setEnd(end) {
     this.end = Math.max(end, this.minSpan);
@@ -199,11 +204,11 @@ export function makeView(requestFrame = (callback) => requestAnimationFrame(call
 export const view = makeView();
 
 /** Formats a view as a URL fragment without `#`, such as `tab=timeline&t=5.1-7.25&row=12`, in seconds. */
-export function formatHash({ tab, window, selection, settings, end, axis, order, charts }) {
+export function formatHash({ tab, window, isZoomed, selection, settings, axis, order, charts }) {
   const parts = tab ? [`tab=${tab}`] : [];
-  if (window.from > 0 || window.to < end) parts.push(`t=${formatSeconds(window.from)}-${formatSeconds(window.to)}`);
+  if (isZoomed) parts.push(`t=${formatSeconds(window.from)}-${formatSeconds(window.to)}`);
   if (axis === "order") parts.push(`events=${order.window.from.toFixed(1)}-${order.window.to.toFixed(1)}`);
-  if (charts.window.from > 0 || charts.window.to < charts.end) parts.push(`charts=${formatSeconds(charts.window.from)}-${formatSeconds(charts.window.to)}`);
+  if (charts.isZoomed) parts.push(`charts=${formatSeconds(charts.window.from)}-${formatSeconds(charts.window.to)}`);
 
   for (const key of SELECTED_INDICES) {
     if (selection[key] >= 0) parts.push(`${key}=${selection[key]}`);
