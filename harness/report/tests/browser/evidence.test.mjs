@@ -268,6 +268,26 @@ test("field of the followed value forgets its error, and stops following when it
   });
 });
 
+test("notice about an unknown value ends when something else is selected", async () => {
+  await withReport("lost", async (page) => {
+    const followUnknown = async () => {
+      await page.getByLabel("follow value").fill("9999");
+      await page.keyboard.press("Enter");
+      assert.match(await textOf(page, "#diagram .announcement"), /does not occur/);
+    };
+    await showWholeRun(page);
+    await followUnknown();
+    await openTab(page, "values");
+    await page.click("#matrix .grid", { position: { x: 70, y: 30 } });
+    assert.equal(await textOf(page, "#diagram .announcement"), "");
+
+    const found = await search(page, "broadcast");
+    await followUnknown();
+    await page.click(".entry >> nth=0");
+    assert.equal(await textOf(page, "#diagram .announcement"), found);
+  });
+});
+
 test("timeline marks the node and names the kill that the explanation cites", async () => {
   const run = runWith(["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--nemesis", "kill", "--seed", "1"], { status: 1 });
   const [cause] = (await load(reportPath(run))).report.causes;

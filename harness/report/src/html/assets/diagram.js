@@ -65,6 +65,8 @@ class Diagram {
   shown = { excerpt: -1, isolated: -1, value: -1 };
   /** The path of the followed value, or null. */
   path = null;
+  /** The sentence that counts the results of the search, or an empty string without a search. */
+  searchSummary = "";
   /** The index of the track with keyboard focus, or -1. */
   focusedTrack = -1;
   /** What the last paint drew, for hit tests. See `readScene`. */
@@ -135,8 +137,10 @@ class Diagram {
     };
   }
 
-  announce(text) {
-    this.announcement.textContent = text;
+  /** Shows a notice, until the selection or the filter changes. Without `text`, ends the notice. */
+  announce(text = this.searchSummary) {
+    // Leave equal text alone, because a screen reader would read it again.
+    if (text !== this.announcement.textContent) this.announcement.textContent = text;
   }
 
   onWindow() {
@@ -150,11 +154,13 @@ class Diagram {
   onFilter(isFromUser) {
     const { run, list } = this;
     this.applyFilter();
+    this.searchSummary = "";
     if (this.bar.filter.rows) {
       const messages = this.mask.reduce((sum, passes) => sum + passes, 0);
       const others = list.events.filter((event) => !isMessageEvent(run.events.kind[event])).length;
-      this.announce(`${pluralize(messages, "message")} and ${pluralize(others, "other event")} contain this text`);
+      this.searchSummary = `${pluralize(messages, "message")} and ${pluralize(others, "other event")} contain this text`;
     }
+    this.announce();
     if (!isFromUser) return;
 
     // If the filter has no result in the window, move to the next one, or else to the last.
@@ -188,6 +194,8 @@ class Diagram {
       this.allEvents.hidden = excerpt < 0 && value < 0;
       this.applyFilter();
     }
+
+    this.announce();
 
     const hadFocus = panel.contains(document.activeElement);
     if (row >= 0) panel.replaceChildren(detailsPanel(run, row));
@@ -336,7 +344,7 @@ class Diagram {
     else if (this.focusedTrack >= 0) this.focusedTrack = -1;
     else view.clear();
 
-    if (!this.bar.filter.rows) this.announce("");
+    this.announce();
     this.plot.redraw();
     // Move the focus to the plot, because the panel that has it is about to disappear.
     if (source === this.panel) this.plot.stage.focus({ preventScroll: true });

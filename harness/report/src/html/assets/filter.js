@@ -135,7 +135,6 @@ export class FilterBar {
     }
 
     this.#results = { rows: null, events: null };
-    this.announce("");
     this.onChange(false);
   }
 
@@ -174,7 +173,7 @@ function valueField(run, announce) {
     const text = input.value.trim();
     const value = run.propagation.indexOf(text);
     const isUnknown = value < 0 && text !== "";
-    announce(isUnknown ? `value ${escapeText(text, 60)} does not occur in this run` : "");
+    announce(isUnknown ? `value ${escapeText(text, 60)} does not occur in this run` : undefined);
     if (value >= 0) followValue(run, value);
     else if (text === "") showAllEvents(run);
   });
