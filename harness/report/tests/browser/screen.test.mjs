@@ -271,3 +271,23 @@ test("missed limit on a baseline opens on the table of changes", async () => {
     await assertInView(page, "#anomalies tr.failed");
   });
 });
+
+test("narrow screen hides no column of a table, and shows the details of an event", async () => {
+  await withPage(reportPath("allFaults"), { viewport: { width: 640, height: 800 } }, async (page) => {
+    await ready(page);
+    await openTab(page, "run");
+    await page.click("#faults summary");
+    assert.equal(await page.locator("#faults .scroll").evaluate((box) => box.scrollWidth - box.clientWidth), 0);
+
+    await openTab(page, "timeline");
+    await page.click(".entry >> nth=0");
+    await settled(page);
+    await assertInView(page, "#details h3");
+
+    await page.setViewportSize({ width: 400, height: 800 });
+    await openTab(page, "operations");
+    await page.hover("#operations > table th");
+    await page.mouse.wheel(1000, 0);
+    await page.waitForFunction(() => document.querySelector("#operations > table").getBoundingClientRect().right <= innerWidth);
+  });
+});

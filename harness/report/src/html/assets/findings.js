@@ -99,7 +99,7 @@ function openInTimeline(run, index) {
 function revealTimeline() {
   view.setTab("timeline");
   // The view shows the tab in the next frame, before this callback runs.
-  requestAnimationFrame(() => document.getElementById("timeline").scrollIntoView({ block: "nearest" }));
+  requestAnimationFrame(() => document.getElementById("timeline").scrollIntoView());
 }
 
 /** Expands the cause of the selected anomaly, and shows the anomaly in its tab. */
