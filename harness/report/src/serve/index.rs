@@ -148,7 +148,7 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
         } @else if runs.is_empty() {
             p { "No runs match. " a href="/" { "Show all runs" } }
         } @else {
-            div.scroll.tall { (run_table(&runs, query)) }
+            div.scroll { (run_table(&runs, query)) }
         }
         @if let Some(next) = next { p { a rel="next" href=(next.url()) { "More runs" } } }
     };

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
-import { launch, openTab, ready, saveScreenshot, textOf } from "./browser.mjs";
+import { launch, openTab, ready, saveScreenshot, settled, textOf } from "./browser.mjs";
 import { runDirectory, runSwelkie, scratch, serve, storeOf, swelkie } from "./runs.mjs";
 
 const SLOW = { timeout: 120000 };
@@ -252,7 +252,7 @@ test("updates of the list keep the reader's place", SLOW, async (context) => {
   assert.ok(await page.locator("#runs .scroll").evaluate((table) => table.scrollLeft > 0));
 });
 
-test("filter finds a failed suite, and a long table keeps its headings", SLOW, async (context) => {
+test("filter finds a failed suite, and a long table keeps its headings and its place", SLOW, async (context) => {
   const store = scratch();
   runSwelkie(["test", "-w", "broadcast", "--builtin", "broken-never-gossip", "--sim", "--time-limit", "2", "--seed", "1", "--stress-count", "30", "--no-report", "--store", store], 1);
   const suite = join(scratch(), "ci.toml");
@@ -265,8 +265,18 @@ test("filter finds a failed suite, and a long table keeps its headings", SLOW, a
 
   await page.getByRole("link", { name: "INVALID", exact: true }).click();
   await page.locator("#pages").getByRole("link", { name: "ci", exact: true }).waitFor();
-  await page.locator("#runs tbody tr").last().scrollIntoViewIfNeeded();
-  assert.ok((await page.locator("#runs th").first().boundingBox()).y >= 0);
+  const link = page.locator("#runs td a").last();
+  await link.scrollIntoViewIfNeeded();
+  const bar = await page.locator("nav.bar").boundingBox();
+  assert.ok(Math.abs((await page.locator("#runs th").first().boundingBox()).y - bar.y - bar.height) < 1);
+  await saveScreenshot(page, "serve-scrolled");
+
+  const place = await link.boundingBox();
+  await link.click();
+  await page.getByRole("link", { name: "results.json" }).waitFor();
+  await page.goBack();
+  await settled(page);
+  assert.deepEqual(await link.boundingBox(), place);
 });
 
 test("open report of a live run gets its verdict, and the list says how to restart the server", SLOW, async (context) => {
