@@ -3,53 +3,25 @@
 
 use std::ffi::OsStr;
 
+use clap::ArgAction::{Append, SetTrue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
 use swelkie::internal::is_maelstrom_alias;
 use swelkie_spec::Key;
 
-/// A flag of Maelstrom that has no effect.
-struct IgnoredFlag {
-    /// The name, including the leading dashes.
-    name: &'static str,
-    action: ArgAction,
-    /// The reason why the flag has no effect.
-    reason: &'static str,
-}
-
-impl IgnoredFlag {
-    const fn with_value(name: &'static str, reason: &'static str) -> IgnoredFlag {
-        IgnoredFlag {
-            name,
-            action: ArgAction::Append,
-            reason,
-        }
-    }
-
-    const fn switch(name: &'static str, reason: &'static str) -> IgnoredFlag {
-        IgnoredFlag {
-            name,
-            action: ArgAction::SetTrue,
-            reason,
-        }
-    }
-
-    fn to_arg(&self) -> Arg {
-        Arg::new(self.name)
-            .long(self.name.trim_start_matches('-'))
-            .action(self.action.clone())
-            .hide(true)
-    }
-}
-
-const IGNORED_FLAGS: &[IgnoredFlag] = &[
-    IgnoredFlag::with_value("--username", LOCAL),
-    IgnoredFlag::with_value("--password", LOCAL),
-    IgnoredFlag::with_value("--ssh-private-key", LOCAL),
-    IgnoredFlag::switch("--strict-host-key-checking", LOCAL),
-    IgnoredFlag::switch("--no-ssh", LOCAL),
-    IgnoredFlag::switch("--leave-db-running", "nodes never outlive a run"),
-    IgnoredFlag::switch("--logging-json", "results are always stored as JSON"),
+/// The flags of Maelstrom that have no effect: the name, the action, and the reason to ignore it.
+const IGNORED_FLAGS: [(&str, ArgAction, &str); 7] = [
+    ("--username", Append, LOCAL),
+    ("--password", Append, LOCAL),
+    ("--ssh-private-key", Append, LOCAL),
+    ("--strict-host-key-checking", SetTrue, LOCAL),
+    ("--no-ssh", SetTrue, LOCAL),
+    ("--leave-db-running", SetTrue, "nodes never outlive a run"),
+    (
+        "--logging-json",
+        SetTrue,
+        "results are always stored as JSON",
+    ),
 ];
 
 const LOCAL: &str = "nodes run as local processes";
@@ -95,7 +67,10 @@ pub(crate) struct MaelstromFlags {
 
 impl Args for MaelstromFlags {
     fn augment_args(command: Command) -> Command {
-        command.args(IGNORED_FLAGS.iter().map(IgnoredFlag::to_arg))
+        command.args(IGNORED_FLAGS.map(|(name, action, _)| {
+            let long = name.trim_start_matches('-');
+            Arg::new(name).long(long).action(action).hide(true)
+        }))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -107,8 +82,8 @@ impl FromArgMatches for MaelstromFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<MaelstromFlags, Error> {
         let warnings = IGNORED_FLAGS
             .iter()
-            .filter(|flag| matches.value_source(flag.name) == Some(ValueSource::CommandLine))
-            .map(|flag| format!("{} is ignored: {}", flag.name, flag.reason))
+            .filter(|(name, ..)| matches.value_source(name) == Some(ValueSource::CommandLine))
+            .map(|(name, _, reason)| format!("{name} is ignored: {reason}"))
             .collect();
         Ok(MaelstromFlags { warnings })
     }
