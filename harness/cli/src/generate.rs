@@ -91,10 +91,7 @@ fn man_page(name: Option<&str>) -> Result<Vec<u8>> {
 }
 
 fn find_subcommand(program: &clap::Command, name: &str) -> Result<clap::Command> {
-    if let Some(command) = program
-        .get_subcommands()
-        .find(|command| command.get_name() == name)
-    {
+    if let Some(command) = program.find_subcommand(name) {
         return Ok(command.clone());
     }
 

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow};
 use clap::Args;
 use swelkie::ExitStatus;
+use swelkie_protocol::Time;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
 use swelkie_report::render::REPORT;
@@ -59,8 +60,8 @@ impl ReportArguments {
     /// Returns the messages that `--from`, `--to` and `--limit` select.
     fn window(&self) -> Result<Window> {
         let window = Window {
-            from: saturating_nanos(self.from),
-            to: self.to.map_or(u64::MAX, saturating_nanos),
+            from: (Time::ZERO + self.from).nanos(),
+            to: self.to.map_or(Time::MAX, |to| Time::ZERO + to).nanos(),
             limit: self.limit,
         };
         if window.from >= window.to {
@@ -72,10 +73,6 @@ impl ReportArguments {
         }
         Ok(window)
     }
-}
-
-fn saturating_nanos(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// Finds or writes the report. Returns the exit status.

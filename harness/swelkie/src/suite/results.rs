@@ -102,7 +102,7 @@ impl<'a> Results<'a> {
         }
 
         for test in &tests {
-            exit_status = exit_status.max(baseline::exit_status(test.relative_validity()));
+            exit_status = exit_status.max(test.relative_validity().into());
         }
 
         // A test with limits on its mean stays in one shard, which can leave others without a run.

@@ -338,9 +338,9 @@ impl RunSummary {
             .map(str::to_owned)
             .collect();
         let operations = OperationCounts {
-            ok: counter(&report, "ops.ok"),
-            follow_up_timeouts: counter(&report, stats::FOLLOW_UP_TIMEOUTS),
-            total: counter(&report, "ops.count"),
+            ok: report.metrics.count_of("ops.ok"),
+            follow_up_timeouts: report.metrics.count_of(stats::FOLLOW_UP_TIMEOUTS),
+            total: report.metrics.count_of("ops.count"),
         };
 
         RunSummary {
@@ -394,12 +394,4 @@ fn tracked_values(report: &Report, test: &TestCase) -> Metrics {
             Some((tracked.name, value))
         });
     Metrics(values.collect())
-}
-
-/// Returns the value of the counter metric `name`, or 0 if the report lacks it.
-fn counter(report: &Report, name: &str) -> u64 {
-    report
-        .metrics
-        .get(name)
-        .map_or(0, |value| value.as_f64() as u64)
 }

@@ -35,7 +35,7 @@ pub(super) use limits::relative_limits;
 pub use limits::{has_relative_limits, remove_relative_limits, verify_relative_limits};
 pub use read::{ReadBaselineError, embed_input_files};
 pub use records::judge_only_run;
-pub(super) use records::{discard_records, exit_status, is_worst, settle_records};
+pub(super) use records::{discard_records, is_worst, settle_records};
 pub use write::Unfit;
 
 /// The results of an earlier command. They serialize as a subset of the JSON of a suite.

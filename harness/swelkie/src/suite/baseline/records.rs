@@ -39,7 +39,7 @@ pub fn judge_only_run(test: &TestCase, report: &mut Report) -> io::Result<()> {
     };
 
     let validity = changes.validity();
-    let status = exit_status(validity);
+    let status = ExitStatus::from(validity);
     if status > report.exit_status {
         let text = describe_limits(&changes).join(" ");
         report.validity = validity;
@@ -62,15 +62,6 @@ pub fn judge_only_run(test: &TestCase, report: &mut Report) -> io::Result<()> {
     }
     report.baseline = Some(summarize(test, vec![changes]));
     discard_records(report)
-}
-
-/// Returns the exit status of a test whose limits on the baseline have this `validity`.
-pub(in crate::suite) fn exit_status(validity: Validity) -> ExitStatus {
-    match validity {
-        Validity::Valid => ExitStatus::Success,
-        Validity::Unknown => ExitStatus::Inconclusive,
-        Validity::Invalid => ExitStatus::Failure,
-    }
 }
 
 /// Stores the comparison with the baseline in the worst run of each limit that `results` has not
