@@ -234,10 +234,6 @@ pub(super) fn shown_metrics(spec: &RunSpec, with_stable_latency: bool) -> Vec<St
 /// comparison shows, and a few on which users are likely to set a limit later. All hundred metrics
 /// of every run would make a baseline too large to commit.
 pub(super) fn select_figures(report: &Report, spec: &RunSpec) -> Metrics {
-    let Some(metrics) = full_length_metrics(report) else {
-        return Metrics::default();
-    };
-
     let mut names = shown_metrics(spec, true);
     names.extend(latencies(spec, &["p95", "p99"], true));
     names.extend(
@@ -250,8 +246,22 @@ pub(super) fn select_figures(report: &Report, spec: &RunSpec) -> Metrics {
         names.push(format!("{}.{count}", spec.workload()));
     }
 
+    select_metrics(report, names)
+}
+
+/// Returns the values in `report` of the metrics that the results of a test of `spec` show.
+pub(super) fn tracked_values(report: &Report, spec: &RunSpec) -> Metrics {
+    let tracked = tracked_metrics(spec).into_iter();
+    select_metrics(report, tracked.map(|metric| metric.name).collect())
+}
+
+/// Returns the metrics of `report` that have one of the `names`.
+fn select_metrics(report: &Report, names: Vec<String>) -> Metrics {
+    // Report no metrics for a run that stopped at a violation, because the limits apply to a run of
+    // full length.
+    let metrics = full_length_metrics(report);
     let measured = names.into_iter().filter_map(|name| {
-        let value = metrics.get(&name)?;
+        let value = metrics?.get(&name)?;
         Some((name, value))
     });
     Metrics(measured.collect())

@@ -16,9 +16,8 @@ use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 
 use super::TestCase;
-use super::figures::select_figures;
+use super::figures::{select_figures, tracked_values};
 use super::status::run_status;
-use super::worst::tracked_metrics;
 
 /// The result of one run of a test, which may have been skipped.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -351,7 +350,7 @@ impl RunSummary {
             anomalies: count_anomalies(&report),
             warnings: Warnings::from_report(&report),
             maelstrom_rejections,
-            metrics: tracked_values(&report, test),
+            metrics: tracked_values(&report, &test.spec),
             figures: select_figures(&report, &test.spec),
             metrics_version: report.metrics_version,
             still_sending: report.still_sending,
@@ -378,20 +377,4 @@ pub(super) fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
         *counts.entry(anomaly.kind.to_string()).or_insert(0) += anomaly.count();
     }
     counts
-}
-
-/// Returns the values in `report` of the metrics that the results of `test` show.
-fn tracked_values(report: &Report, test: &TestCase) -> Metrics {
-    // Report no metrics for a run that stopped at a violation, because the limits apply to a run of
-    // full length.
-    if report.run.ended_at_violation {
-        return Metrics::default();
-    }
-    let values = tracked_metrics(&test.spec)
-        .into_iter()
-        .filter_map(|tracked| {
-            let value = report.metrics.get(&tracked.name)?;
-            Some((tracked.name, value))
-        });
-    Metrics(values.collect())
 }
