@@ -31,28 +31,24 @@ use crate::plan::{Nodes, Resolved};
 pub(super) struct UncheckedRun {
     pub outcome: FinishedRun,
     pub events: EventCount,
+    pub driver: DriverReport,
+    pub trace: Option<MergedTrace>,
+    pub trace_warning: Option<Warning>,
+    pub store_warnings: Vec<Warning>,
+}
+
+/// The results that are known to the driver but not to the engine.
+#[derive(Default)]
+pub(super) struct DriverReport {
+    pub virtual_time: Option<VirtualTime>,
     /// The panic message of each node, if any.
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
     /// The input that simulated nodes have left unread, by node index.
     pub unread_input: BTreeMap<usize, UnreadInput>,
-    pub virtual_time: Option<VirtualTime>,
-    pub trace: Option<MergedTrace>,
-    pub trace_warning: Option<Warning>,
-    pub store_warnings: Vec<Warning>,
-    pub driver_warnings: Vec<Warning>,
-}
-
-/// The results that are known to the driver but not to the engine.
-#[derive(Default)]
-struct DriverReport {
+    pub warnings: Vec<Warning>,
     trace: Option<Trace>,
-    virtual_time: Option<VirtualTime>,
-    panics: Vec<Option<LoggedPanic>>,
-    stacks: BTreeMap<usize, String>,
-    unread_input: BTreeMap<usize, UnreadInput>,
-    warnings: Vec<Warning>,
     circumstances: Vec<Circumstance>,
 }
 
@@ -77,24 +73,22 @@ pub(super) fn execute(
     };
     // The records are stored even if the driver failed.
     let store_warning = recorder.finish(&mut engine);
-    let driver = result?;
+    let mut driver = result?;
+
+    let events = engine.event_count();
+    let mut outcome = engine.into_outcome();
+    outcome.circumstances.append(&mut driver.circumstances);
 
     let mut execution = UncheckedRun {
-        events: engine.event_count(),
-        outcome: engine.into_outcome(),
-        panics: driver.panics,
-        stacks: driver.stacks,
-        unread_input: driver.unread_input,
-        virtual_time: driver.virtual_time,
+        outcome,
+        events,
+        driver,
         trace: None,
         trace_warning: None,
         store_warnings: store_warning.into_iter().collect(),
-        driver_warnings: driver.warnings,
     };
 
-    execution.outcome.circumstances.extend(driver.circumstances);
-
-    if let Some(trace) = driver.trace
+    if let Some(trace) = execution.driver.trace.take()
         && let Some(directory) = store.directory()
     {
         match trace.finish(&execution.outcome.nodes, directory) {

@@ -254,14 +254,14 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     ];
     report.warnings.extend(run_warnings.into_iter().flatten());
     report.warnings.extend(execution.store_warnings);
-    report.warnings.extend(execution.driver_warnings);
+    report.warnings.extend(execution.driver.warnings);
     remarks::lead_with_heavy_traffic(report);
 
     if remarks::should_run_live(report, &outcome) {
         report.run.live_command = Some(resolved.harness.live_command(&report.spec));
     }
     if let Some(hang) = remarks::hang_to_debug(report)
-        && execution.stacks.is_empty()
+        && execution.driver.stacks.is_empty()
         && hang.node.is_some_and(|node| is_debuggable(resolved, node))
     {
         report.run.hung_without_stacks = hang.node_name.clone();
@@ -285,7 +285,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Uncheck
     report.run.was_shortened = outcome.was_shortened;
     report.run.ended_at_violation = outcome.end_reason == EndReason::SafetyViolated;
     report.run.trace = execution.trace;
-    report.run.virtual_time = execution.virtual_time;
+    report.run.virtual_time = execution.driver.virtual_time;
 }
 
 /// Returns `true` if gdb can show the code of `node` in a replay. For a script, it would show the

@@ -33,10 +33,10 @@ pub(super) fn check(
     schedule: &str,
     watcher: &mut dyn Watcher,
 ) -> CheckResult {
-    let panics = std::mem::take(&mut execution.panics);
-    let stacks = execution.stacks.clone();
-    let unread_input = std::mem::take(&mut execution.unread_input);
-    let virtual_time = execution.virtual_time.as_ref();
+    let panics = std::mem::take(&mut execution.driver.panics);
+    let stacks = execution.driver.stacks.clone();
+    let unread_input = std::mem::take(&mut execution.driver.unread_input);
+    let virtual_time = execution.driver.virtual_time.as_ref();
     let paused_threads = virtual_time.is_some_and(|time| time.paused_threads);
     let outcome = &execution.outcome;
 
