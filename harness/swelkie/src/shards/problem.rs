@@ -76,29 +76,21 @@ impl ShardProblem {
             ShardProblem::Mismatched { shard, .. } => format!("mismatched shard {shard}"),
             ShardProblem::Unreadable { .. } => "unreadable shard".to_owned(),
         };
-        let mut case = ci_error(&name, self.to_string());
-        if matches!(
-            self,
+        let outcome = match self {
             ShardProblem::Missing { .. }
-                | ShardProblem::Interrupted { .. }
-                | ShardProblem::Unfinished { .. }
-        ) {
-            case.outcome = ci::CaseOutcome::Unfinished(self.to_string());
-        }
-        case
-    }
-}
+            | ShardProblem::Interrupted { .. }
+            | ShardProblem::Unfinished { .. } => ci::CaseOutcome::Unfinished(self.to_string()),
+            _ => ci::CaseOutcome::NotRun(self.to_string()),
+        };
 
-/// Returns a test case called `name` that makes a CI system report an error of a merge.
-#[must_use]
-fn ci_error(name: &str, message: String) -> ci::Case {
-    ci::Case {
-        suite: "shards".to_owned(),
-        class: "swelkie.merge".to_owned(),
-        name: name.to_owned(),
-        outcome: ci::CaseOutcome::NotRun(message),
-        duration: Duration::ZERO,
-        expected: ci::Expected::Valid,
+        ci::Case {
+            suite: "shards".to_owned(),
+            class: "swelkie.merge".to_owned(),
+            name,
+            outcome,
+            duration: Duration::ZERO,
+            expected: ci::Expected::Valid,
+        }
     }
 }
 

@@ -27,7 +27,13 @@ impl FoundShard {
             path: short_path.clone(),
             reason: error.to_string(),
         })?;
-        restore(&mut record.results, harness);
+
+        // Restore the harness, which the JSON does not have.
+        if let ShardResults::Suite(suite) = &mut record.results {
+            for test in &mut suite.tests {
+                test.harness = harness.clone();
+            }
+        }
 
         if let Some(old_store) = &record.store
             && let Some(new_store) = path.ancestors().nth(DEPTH_IN_STORE)
@@ -69,18 +75,6 @@ fn parse(path: &Path) -> io::Result<ShardRecord> {
         return Err(io::Error::other("a result belongs to no test or cell"));
     }
     Ok(record)
-}
-
-/// Restores what the JSON of `results` does not have, which is the harness.
-fn restore(results: &mut ShardResults, harness: &Harness) {
-    match results {
-        ShardResults::Suite(suite) => {
-            for test in &mut suite.tests {
-                test.harness = harness.clone();
-            }
-        }
-        ShardResults::Hunt(_) | ShardResults::Experiment(_) => {}
-    }
 }
 
 /// Returns the canonical paths of the records in or below `paths`. A record that several of the
