@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::de::{self, DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
+use strum::{EnumIter, IntoEnumIterator as _, IntoStaticStr};
 use swelkie_protocol::diagnostic::{Spanned, did_you_mean};
 use swelkie_spec::{Key, RunSpec};
 
@@ -140,8 +141,11 @@ impl TestTable {
 }
 
 /// A key of a table.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, EnumIter, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub(super) enum TableKey {
+    // `all` and `name` handle the options themselves.
+    #[strum(disabled)]
     Option(Key),
     StressCount,
     StressDuration,
@@ -166,31 +170,15 @@ impl TableKey {
         ];
 
         let options = Key::ALL.iter().filter(|key| !ONLY_FLAGS.contains(key));
-        options.map(|&key| TableKey::Option(key)).chain([
-            TableKey::StressCount,
-            TableKey::StressDuration,
-            TableKey::Name,
-            TableKey::Needs,
-            TableKey::Seeds,
-            TableKey::Repeat,
-            TableKey::Expect,
-            TableKey::Budget,
-            TableKey::Added,
-        ])
+        options
+            .map(|&key| TableKey::Option(key))
+            .chain(TableKey::iter())
     }
 
     pub(super) fn name(self) -> &'static str {
         match self {
             TableKey::Option(key) => key.name(),
-            TableKey::StressCount => "stress-count",
-            TableKey::StressDuration => "stress-duration",
-            TableKey::Name => "name",
-            TableKey::Needs => "needs",
-            TableKey::Seeds => "seeds",
-            TableKey::Repeat => "repeat",
-            TableKey::Expect => "expect",
-            TableKey::Budget => "budget",
-            TableKey::Added => "added",
+            other => other.into(),
         }
     }
 }
