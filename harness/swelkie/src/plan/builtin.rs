@@ -2,7 +2,6 @@
 //! warns about the options that the node ignores.
 
 use swelkie_nodes::registry::{ParsedSpec, Registry, TopologyUse};
-use swelkie_protocol::NodeId;
 use swelkie_protocol::text::counted;
 use swelkie_spec::{Key, RunSpec, TopologyChoice};
 use swelkie_store::report::{Warning, WarningKind};
@@ -62,11 +61,7 @@ pub(crate) fn ignored_options(spec: &RunSpec, registry: &Registry) -> Vec<Key> {
 /// so that it always picks all of them.
 pub(crate) fn describe_saturated_sample(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = parse_node(spec, registry)?;
-    let names: Vec<NodeId> = spec
-        .nodes()
-        .iter()
-        .map(|name| name.as_str().into())
-        .collect();
+    let names = super::node_ids(spec);
     let others = names.len() - 1;
     let peers = if node.follows_topology()? {
         let topology = build_topology(spec, &names).ok()??;

@@ -98,11 +98,7 @@ impl Plan {
     pub fn with_harness(spec: &RunSpec, harness: &Harness) -> Result<Plan, UsageError> {
         validate::validate(spec, harness)?;
         let spec = &make_explicit(spec, harness);
-        let names: Vec<NodeId> = spec
-            .nodes()
-            .iter()
-            .map(|name| name.as_str().into())
-            .collect();
+        let names = node_ids(spec);
 
         let labels = labels::resolve(spec, &names)?;
         let workload = build_workload(spec, labels.clone())?;
@@ -301,9 +297,12 @@ fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
 
 /// Returns the names and kinds of the metrics that a run of `spec` can report.
 pub(crate) fn catalog(spec: &RunSpec) -> Result<MetricCatalog, UsageError> {
-    let names: Vec<NodeId> = spec.nodes().into_iter().map(NodeId::from).collect();
-    let workload = build_workload(spec, labels::resolve(spec, &names)?)?;
+    let workload = build_workload(spec, labels::resolve(spec, &node_ids(spec))?)?;
     Ok(metric_catalog(&*workload))
+}
+
+fn node_ids(spec: &RunSpec) -> Vec<NodeId> {
+    spec.nodes().into_iter().map(NodeId::from).collect()
 }
 
 fn build_workload(spec: &RunSpec, labels: Option<Labels>) -> Result<Box<dyn Workload>, UsageError> {

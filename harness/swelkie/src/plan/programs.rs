@@ -203,6 +203,8 @@ fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageErro
     let Some(path) = spec.path_for(spec.initial_data(), node) else {
         return Ok(None);
     };
+    let invalid = |reason| UsageError::invalid_value(Key::InitialData, path.display(), reason);
+
     let directory = path
         .read_dir()
         .and_then(|_| path.canonicalize())
@@ -218,11 +220,7 @@ fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageErro
                 "expected a directory that does not contain {}",
                 runs.display()
             );
-            return Err(UsageError::invalid_value(
-                Key::InitialData,
-                path.display(),
-                reason,
-            ));
+            return Err(invalid(reason));
         }
     }
 
@@ -232,11 +230,7 @@ fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageErro
              share its target",
             link.display()
         );
-        return Err(UsageError::invalid_value(
-            Key::InitialData,
-            path.display(),
-            reason,
-        ));
+        return Err(invalid(reason));
     }
     Ok(Some(directory))
 }
