@@ -57,7 +57,8 @@ impl Expectation {
             });
         }
 
-        if !self.accepts_anomalies(report) {
+        let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
+        if !self.kinds.is_empty() && !kinds.any(|kind| self.expects(kind)) {
             let headline = &report.headline;
             return Some(format!(
                 "expected {self}, found other anomalies: {headline}"
@@ -70,17 +71,14 @@ impl Expectation {
     /// Describes one of the test's own limits that does not hold, and is not expected to fail.
     fn find_missed_limit(&self, report: &Report) -> Option<String> {
         let own = &self.own_options;
-        let is_expected = |kind: AnomalyKind| {
-            self.kinds.is_empty() || self.kinds.iter().any(|name| name == kind.as_str())
-        };
 
-        if own.availability.is_some() && !is_expected(AnomalyKind::Unavailable) {
+        if own.availability.is_some() && !self.expects(&AnomalyKind::Unavailable) {
             let mut anomalies = report.anomalies.iter();
             if let Some(missed) = anomalies.find(|each| each.kind == AnomalyKind::Unavailable) {
                 return Some(missed.text.clone());
             }
         }
-        if is_expected(AnomalyKind::Assertion) {
+        if self.expects(&AnomalyKind::Assertion) {
             return None;
         }
 
@@ -96,14 +94,9 @@ impl Expectation {
             .map(|(_, missed)| missed.text)
     }
 
-    fn accepts_anomalies(&self, report: &Report) -> bool {
-        if self.kinds.is_empty() {
-            return true;
-        }
-        report
-            .anomalies
-            .iter()
-            .any(|anomaly| self.kinds.iter().any(|kind| kind == anomaly.kind.as_str()))
+    /// Returns `true` if the test names `kind`, or accepts every kind because it names none.
+    fn expects(&self, kind: &AnomalyKind) -> bool {
+        self.kinds.is_empty() || self.kinds.iter().any(|name| name == kind.as_str())
     }
 }
 
