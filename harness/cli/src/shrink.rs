@@ -133,7 +133,7 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
 fn show_minimized(shrunk: &Shrunk, original: &Archive, harness: &Harness) -> Result<()> {
     environment::warn_about_dropped([&shrunk.spec], harness);
     if let Some(report) = shrunk.store(harness)? {
-        return test::print_summary(&report);
+        return Ok(print(&test::format_summary(&report))?);
     }
 
     print("The small run is not shown, because there was no time to confirm that it fails.\n")?;

@@ -38,23 +38,19 @@ pub(crate) fn run(
     harness: &Harness,
 ) -> Result<ExitStatus> {
     Reporter::run(&arguments.runner, name(&arguments.flags.spec), |reporter| {
-        run_and_report(
-            arguments,
-            &baseline.read()?,
-            &baseline.save,
-            harness,
-            reporter,
-        )
+        run_and_report(arguments, baseline, harness, reporter)
     })
 }
 
 fn run_and_report(
     arguments: &TestArguments,
-    reference: &Reference,
-    save: &SaveFlag,
+    baseline: &BaselineFlags,
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
+    let reference = &baseline.read()?;
+    let save = &baseline.save;
+
     let mut spec = arguments.flags.spec.clone();
     if let Some(baseline) = reference.earlier() {
         spec.seed.get_or_insert(Seed(baseline.any_seed()));
@@ -120,7 +116,9 @@ fn run_with_seeds(
             arguments, spec, test.seeds, reference, save, harness, reporter,
         )
     } else if arguments.runner.dry_run {
-        dry_run(&test.spec_with_seed(test.spec.seed().0), harness)
+        let plan = Plan::with_harness(&test.spec_with_seed(test.spec.seed().0), harness)?;
+        print(&format_plan(&plan))?;
+        Ok(ExitStatus::Success)
     } else {
         run_once(arguments, &test, save, harness, reporter)
     }
@@ -185,11 +183,6 @@ pub(crate) fn name(spec: &RunSpec) -> &str {
     } else {
         "swelkie"
     }
-}
-
-fn dry_run(spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
-    print(&format_plan(&Plan::with_harness(spec, harness)?))?;
-    Ok(ExitStatus::Success)
 }
 
 /// Executes a single run, reports its result, and shrinks it if requested. Returns the exit status.
@@ -267,22 +260,10 @@ pub(crate) fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<
     Ok(result?)
 }
 
-/// Prints the summary of a run that another command has [executed](execute), and lets its HTML
-/// report be rendered at the end of that command. Returns the run's exit status.
-pub(crate) fn show_summary(report: Report, harness: &Harness) -> Result<ExitStatus> {
-    print_summary(&report)?;
-
-    let status = report.exit_status;
-    postpone_html(report, harness);
-    Ok(status)
-}
-
-/// Prints the summary of a run.
-pub(crate) fn print_summary(report: &Report) -> Result<()> {
-    let color = terminal::color_on_stdout();
+/// Formats the summary of a run for stdout.
+pub(crate) fn format_summary(report: &Report) -> String {
     let width = terminal::stdout_width().unwrap_or(usize::MAX);
-    print(&wrapped_summary(report, color, width, Detail::Brief))?;
-    Ok(())
+    wrapped_summary(report, terminal::color_on_stdout(), width, Detail::Brief)
 }
 
 fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> Result<()> {
@@ -295,9 +276,7 @@ fn print_report(case: &Case, arguments: &TestArguments, reporter: &Reporter) -> 
     } else if arguments.runner.quiet && report.exit_status == ExitStatus::Success {
         terminal::warn_all(&Warnings::from_report(report).lines());
     } else {
-        let color = terminal::color_on_stdout();
-        let width = terminal::stdout_width().unwrap_or(usize::MAX);
-        print(&reporter.fold_output(case, &wrapped_summary(report, color, width, Detail::Brief)))?;
+        print(&reporter.fold_output(case, &format_summary(report)))?;
     }
     Ok(())
 }

@@ -15,11 +15,10 @@ use swelkie::Validity;
 use swelkie_drivers::programs;
 use swelkie_drivers::traced::{self, CpuLimit, Nondeterminism};
 use swelkie_protocol::text::list;
-use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::report::{Determinism, Warning};
 
 use self::audit::AuditArguments;
-use super::{print, terminal};
+use super::{print, terminal, test};
 
 /// The text at the end of `swelkie doctor --help`.
 pub(crate) const NOTES: &str = "\
@@ -136,10 +135,7 @@ fn check_machine() -> Result<ExitStatus> {
         Err(error) => return Err(error.into()),
     };
     if report.validity != Validity::Valid {
-        let color = terminal::color_on_stdout();
-        let width = terminal::stdout_width().unwrap_or(usize::MAX);
-        let summary = wrapped_summary(&report, color, width, Detail::Brief);
-        print(&format!("{FAILED}\n{summary}"))?;
+        print(&format!("{FAILED}\n{}", test::format_summary(&report)))?;
         return Ok(ExitStatus::Internal);
     }
 

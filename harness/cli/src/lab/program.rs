@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Result;
 use itertools::Itertools as _;
 use rand::RngExt as _;
-use swelkie::internal::Plan;
+use swelkie::internal::{Plan, postpone_html};
 use swelkie::{
     Concurrency, ExitStatus, Harness, InputFile, Keep, LatencyDistribution, LatencyShape, Rate,
     Report, RunError, RunSpec, Seed, TopologyChoice, UsageError, Validity,
@@ -30,7 +30,7 @@ use swelkie_store::Watcher;
 
 use super::progress::ExperimentProgress;
 use crate::error::bail_usage;
-use crate::{environment, placeholders, terminal, test};
+use crate::{environment, placeholders, print, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
 
@@ -330,7 +330,9 @@ impl FailedRun {
         let report = test::execute(&self.spec, harness, quiet)?;
 
         eprintln!("{}:", safe(&self.to_string()));
-        let status = test::show_summary(report, harness)?;
+        print(&test::format_summary(&report))?;
+        let status = report.exit_status;
+        postpone_html(report, harness);
 
         // Never report success, even if a nondeterministic program passes this time, because the
         // search has ended without an answer.
