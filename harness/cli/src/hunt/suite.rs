@@ -2,16 +2,14 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::Result;
 use swelkie::RunSpec;
 use swelkie::search::DRAWN_OPTIONS;
 use swelkie::suite::SuiteFile;
-use swelkie_protocol::diagnostic::Source;
-use swelkie_protocol::text::encoding::read_file;
 use swelkie_spec::Key;
 
-use crate::error::usage_error;
-use crate::suite::{explain_stray_word, is_challenge};
+use crate::error::bail_usage;
+use crate::suite::{explain_stray_word, is_challenge, project};
 use crate::terminal;
 
 /// The options that a hunt does not take from a suite file, because they describe one particular
@@ -32,27 +30,21 @@ const TEST_OPTIONS: [Key; 8] = [
 /// # Errors
 /// Returns an error if the file is unreadable or invalid, or if neither it nor `flags` name a node.
 pub(super) fn resolve(path: &Path, flags: &RunSpec) -> Result<RunSpec> {
-    let file = read(path).map_err(|error| explain_stray_word(usage_error(error), path))?;
+    if is_challenge(path) && !path.is_file() {
+        let name = path.display();
+        bail_usage!("a hunt cannot run challenges\nhelp: instead of {name}, pass `-w WORKLOAD`");
+    }
+
+    let file = project::read(path).map_err(|error| explain_stray_word(error, path))?;
     let mut spec = flags.or(&system_under_test(file));
     spec.drop_unused(|key| !flags.is_set(key));
     if !spec.has_programs() && spec.builtin.is_none() {
-        return Err(usage_error(anyhow!(
+        bail_usage!(
             "{} does not say which node to test\nhelp: set `bin` in [defaults], or pass --bin",
             path.display()
-        )));
+        );
     }
     Ok(spec)
-}
-
-fn read(path: &Path) -> Result<SuiteFile> {
-    let name = path.display().to_string();
-    if is_challenge(path) && !path.is_file() {
-        bail!("a hunt cannot run challenges\nhelp: instead of {name}, pass `-w WORKLOAD`");
-    }
-    let text = read_file(path).with_context(|| format!("cannot read {name}"))?;
-    let mut file = SuiteFile::parse(&Source::new(&name, &text)).map_err(usage_error)?;
-    file.resolve_paths(path.parent().unwrap_or(Path::new("")));
-    Ok(file)
 }
 
 /// Returns the options of the file's only test, or else its defaults, without the load and the

@@ -38,17 +38,23 @@ pub(crate) fn node(flags: &RunSpec) -> Result<RunSpec> {
         return Ok(RunSpec::default());
     }
 
-    let text = read_file(Path::new(FILE))
-        .with_context(|| format!("cannot read {FILE}"))
-        .map_err(usage_error)?;
-    let mut file = SuiteFile::parse(&Source::new(FILE, &text)).map_err(usage_error)?;
-    file.resolve_paths(Path::new(""));
-
-    let mut node = file.defaults;
+    let mut node = read(Path::new(FILE))?.defaults;
     for &key in Key::ALL.iter().filter(|key| !NODE_OPTIONS.contains(key)) {
         node.unset(key);
     }
     Ok(node)
+}
+
+/// Reads the suite file at `path`, and resolves its paths against its directory.
+pub(crate) fn read(path: &Path) -> Result<SuiteFile> {
+    let name = path.display().to_string();
+    let text = read_file(path)
+        .with_context(|| format!("cannot read {name}"))
+        .map_err(usage_error)?;
+
+    let mut file = SuiteFile::parse(&Source::new(&name, &text)).map_err(usage_error)?;
+    file.resolve_paths(path.parent().unwrap_or(Path::new("")));
+    Ok(file)
 }
 
 /// Explains an `error` from planning a built-in test if it is about the project's `node`, or about
