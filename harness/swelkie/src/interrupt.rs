@@ -8,7 +8,7 @@
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
@@ -16,6 +16,8 @@ use std::{fmt, io};
 use swelkie_engine::Progress;
 use swelkie_protocol::Time;
 use swelkie_store::Watcher;
+
+use crate::suite::lock;
 
 /// The time that an interrupted run gets to stop its nodes and to check its partial history.
 const GRACE: Duration = Duration::from_secs(2);
@@ -74,10 +76,7 @@ impl Interrupt {
 
     /// Renders the reports that have been postponed. Returns a warning for each that has failed.
     pub fn render_postponed(&self) -> Vec<String> {
-        let mut postponed = self
-            .postponed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut postponed = lock(&self.postponed);
         postponed.drain(..).flat_map(|render| render()).collect()
     }
 
@@ -98,11 +97,7 @@ impl Interrupt {
 
     /// Leaves `render` to [`Interrupt::render_postponed`].
     pub(crate) fn postpone(&self, render: Rendering) {
-        let mut postponed = self
-            .postponed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        postponed.push(render);
+        lock(&self.postponed).push(render);
     }
 
     /// Calls `work` on another thread, and forwards its updates to `watcher`. Abandons the work if

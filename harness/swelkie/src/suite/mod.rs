@@ -78,7 +78,7 @@ pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
 pub use stress::Stress;
 pub use terminal::{format_run_line, write_suite, write_sweep};
-pub(crate) use worker::MAX_KEPT_REPORTS;
+pub(crate) use worker::{MAX_KEPT_REPORTS, lock};
 pub use worst::{Worst, worst};
 
 /// The command that a list of tests comes from, which determines how its results are presented.
