@@ -34,19 +34,16 @@ pub(super) fn run(
     let mut replay = Replay::new(stored, &harness)?;
     let signals = Arc::new(Signals::install()?);
 
-    if let Some(node) = &arguments.node
-        && !arguments.gdb
-    {
-        replay.show_output(node);
-    }
-    let gdb = match &arguments.node {
+    let mut gdb = None;
+    match &arguments.node {
         Some(node) if arguments.gdb => {
             let start = arguments.at.unwrap_or_default();
             let socket = GdbSocket::attach(&mut replay, stored, node, start, &signals)?;
-            Some(socket)
+            gdb = Some(socket);
         }
-        _ => None,
-    };
+        Some(node) => replay.show_output(node),
+        None => {}
+    }
 
     let mut watcher = ReplayWatcher {
         signals: &signals,

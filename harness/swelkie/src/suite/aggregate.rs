@@ -116,16 +116,16 @@ pub(super) fn named_warnings(
     for test in tests.iter().filter(|test| !is_printed(test)) {
         let mut merged = merge_warnings(test.runs);
         let directory = first_run_with_dead_thread(test);
-        let own_lines = if test.test.added.is_some() {
+        let mut own_lines = Vec::new();
+        if test.test.added.is_some() {
             merged.retain_new_defects(&known);
             known.merge(&merged);
-            merged.group_lines(directory)
-        } else if test.gap().is_some() {
-            // The verdict already says what the test did not exercise.
-            merged.group_lines(directory)
-        } else {
-            [weak_pass_warnings(test.runs), merged.group_lines(directory)].concat()
-        };
+        } else if test.gap().is_none() {
+            // For a test with a gap, the verdict already says what it did not exercise.
+            own_lines = weak_pass_warnings(test.runs);
+        }
+        own_lines.extend(merged.group_lines(directory));
+
         for line in own_lines {
             lines.push(format!("{}: {line}", test.test.name));
         }
