@@ -43,19 +43,15 @@ pub(crate) enum SchemaFile {
 /// Prints the artifact to stdout.
 pub(crate) fn run(artifact: &Artifact, harness: &Harness) -> Result<ExitStatus> {
     let output = match artifact {
-        Artifact::Schema { file } => schema(*file).into_bytes(),
+        Artifact::Schema { file } => match file {
+            SchemaFile::Faults => format!("{:#}\n", faults::schema()).into_bytes(),
+            SchemaFile::Suite => format!("{:#}\n", suite::schema()).into_bytes(),
+        },
         Artifact::Completions { shell } => completions(*shell, harness),
         Artifact::Man { command } => man_page(command.as_deref())?,
     };
     print_bytes(&output)?;
     Ok(ExitStatus::Success)
-}
-
-fn schema(file: SchemaFile) -> String {
-    match file {
-        SchemaFile::Faults => format!("{:#}\n", faults::schema()),
-        SchemaFile::Suite => format!("{:#}\n", suite::schema()),
-    }
 }
 
 fn completions(shell: Shell, harness: &Harness) -> Vec<u8> {

@@ -132,7 +132,8 @@ pub(crate) fn report_merges(
         if output.json {
             results::write_files(&merged.experiment, &merged.results, &merged.files)?;
         } else {
-            merged.write_files_and_print()?;
+            let flags = ExperimentFlags::default();
+            results::report_results(&merged.experiment, &merged.results, &flags, &merged.files)?;
         }
 
         let (status, _headline) = merged.results.verdict();
@@ -212,15 +213,6 @@ impl MergedExperiment {
             store.append(result)?;
         }
         Ok(())
-    }
-
-    fn write_files_and_print(&self) -> Result<ExitStatus> {
-        results::report_results(
-            &self.experiment,
-            &self.results,
-            &ExperimentFlags::default(),
-            &self.files,
-        )
     }
 
     /// Returns one case for the experiment, and one for each problem with its shards.

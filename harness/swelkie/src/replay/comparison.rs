@@ -7,7 +7,7 @@ use swelkie_engine::Omitted;
 use swelkie_protocol::Time;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::WarningKind;
-use swelkie_store::timeline::{Activity, Event, EventKind, Message};
+use swelkie_store::timeline::{Activity, Event, EventKind};
 
 /// The result of [`compare`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -135,23 +135,17 @@ impl Difference {
 
 fn without_times(event: &Event) -> EventKind {
     let mut kind = event.kind.clone();
-    if let Some(message) = message_mut(&mut kind) {
-        Arc::make_mut(message).sent = None;
-    }
-    kind
-}
-
-fn message_mut(kind: &mut EventKind) -> Option<&mut Arc<Message>> {
-    match kind {
+    match &mut kind {
         EventKind::Send(message)
         | EventKind::Deliver(message)
         | EventKind::Duplicate { message, .. }
-        | EventKind::Drop { message, .. } => Some(message),
+        | EventKind::Drop { message, .. } => Arc::make_mut(message).sent = None,
         EventKind::Operation(_)
         | EventKind::Fault(_)
         | EventKind::Process(_)
-        | EventKind::Omit(_) => None,
+        | EventKind::Omit(_) => {}
     }
+    kind
 }
 
 /// A filter that selects the events to compare: those that both runs have recorded, and that a

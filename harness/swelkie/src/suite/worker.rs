@@ -138,7 +138,10 @@ impl Worker<'_, '_> {
                 let reason = self.cancellation.change.get_or_init(|| error.to_string());
                 RunOutcome::Skipped(reason.clone())
             }
-            Ok(Err(error)) => error_outcome(&error),
+            Ok(Err(error)) => RunOutcome::Error {
+                reason: error.to_string(),
+                exit_status: error.exit_status(),
+            },
             Err(panic) => RunOutcome::Error {
                 reason: format!("swelkie failed: {}", panic_message(&*panic)),
                 exit_status: ExitStatus::Internal,
@@ -179,13 +182,6 @@ impl Worker<'_, '_> {
 /// Returns `true` if a run was interrupted before it was found to be invalid.
 fn is_canceled(report: &Report) -> bool {
     report.exit_status.is_interrupted() && report.validity != Validity::Invalid
-}
-
-fn error_outcome(error: &RunError) -> RunOutcome {
-    RunOutcome::Error {
-        reason: error.to_string(),
-        exit_status: error.exit_status(),
-    }
 }
 
 /// A watcher that cancels a run when it is out of time or no longer needed, and forwards its progress.
