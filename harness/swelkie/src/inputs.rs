@@ -60,10 +60,7 @@ impl StoredInputs {
         for copy in &self.copies {
             let path = copy.path();
             let text = copy.text().expect("a copy is in memory");
-            save_copy(path, text).map_err(|error| {
-                let message = format!("cannot write {}: {error}", path.display());
-                io::Error::new(error.kind(), message)
-            })?;
+            save_copy(path, text).map_err(|error| output::cannot_write(path, &error))?;
         }
         Ok(())
     }

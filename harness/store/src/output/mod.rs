@@ -296,7 +296,9 @@ fn own_output(path: &Path) -> Option<File> {
     None
 }
 
-fn cannot_write(path: &Path, error: &io::Error) -> io::Error {
+/// Returns `error` with a message that names the `path` that could not be written.
+#[must_use]
+pub fn cannot_write(path: &Path, error: &io::Error) -> io::Error {
     let text = format!("cannot write {}: {error}", path.display());
     io::Error::new(error.kind(), text)
 }

@@ -10,7 +10,7 @@ use std::{fs, io};
 
 use rustc_hash::FxHasher;
 use serde::{Deserialize, Serialize};
-use swelkie_store::output::{OutputFile, OutputKind};
+use swelkie_store::output::{self, OutputFile, OutputKind};
 use swelkie_store::paths::slug;
 
 use super::ShardResults;
@@ -145,10 +145,7 @@ impl ShardRecord {
     /// Replaces the file atomically, because a merge may read it at any time.
     fn save(&self) -> io::Result<()> {
         let path = self.directory.join(FILE_NAME);
-        fs::create_dir_all(&self.directory).map_err(|error| {
-            let message = format!("cannot write {}: {error}", path.display());
-            io::Error::new(error.kind(), message)
-        })?;
+        fs::create_dir_all(&self.directory).map_err(|error| output::cannot_write(&path, &error))?;
         OutputFile::in_store(&path, OutputKind::ShardRecord)?.write(serde_json::to_vec(self)?)
     }
 }
