@@ -25,14 +25,7 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
             }
         }
     };
-    Some(ci::Case {
-        suite: test.name.clone(),
-        class: ci::class_name(test.spec.workload(), &test.spec.target()),
-        name: case_name(test, &run.name()),
-        outcome,
-        duration: Duration::ZERO,
-        expected: ci::Expected::Valid,
-    })
+    Some(case_without_report(test, &run.name(), outcome))
 }
 
 /// Returns test cases for the problems that belong to no single run: the problems found while
@@ -58,19 +51,12 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
             (_, None) => (ci::Status::Passed, "no run failed".to_owned()),
         };
 
-        let spec = &test.test.spec;
-        cases.push(ci::Case {
-            suite: test.test.name.clone(),
-            class: ci::class_name(spec.workload(), &spec.target()),
-            name: case_name(test.test, "all runs"),
-            outcome: ci::CaseOutcome::Aggregate {
-                status,
-                headline,
-                warnings,
-            },
-            duration: Duration::ZERO,
-            expected: ci::Expected::Valid,
-        });
+        let outcome = ci::CaseOutcome::Aggregate {
+            status,
+            headline,
+            warnings,
+        };
+        cases.push(case_without_report(test.test, "all runs", outcome));
     }
     cases
 }
@@ -99,6 +85,18 @@ fn incomplete_case(results: &Results) -> Option<ci::Case> {
         outcome: ci::CaseOutcome::Unfinished(message),
         ..ci::Case::unfinished()
     })
+}
+
+/// Returns a case of `test` that has no report. `run` names the runs that the case stands for.
+fn case_without_report(test: &TestCase, run: &str, outcome: ci::CaseOutcome) -> ci::Case {
+    ci::Case {
+        suite: test.name.clone(),
+        class: ci::class_name(test.spec.workload(), &test.spec.target()),
+        name: case_name(test, run),
+        outcome,
+        duration: Duration::ZERO,
+        expected: ci::Expected::Valid,
+    }
 }
 
 /// Prefixes `run` with the name of its test. Omits the prefix if the test is named after its
