@@ -214,17 +214,14 @@ pub(crate) fn project_directory(run: &Archive) -> PathBuf {
 /// current value. The names of the variables that then differ from the record are returned too.
 #[must_use]
 pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<String>) {
+    let mut restored = harness.clone();
     let Some(inputs) = &report.run.inputs else {
-        return (harness.clone(), Vec::new());
+        return (restored, Vec::new());
     };
+
     let (environment, replaced) = harness.environment.restore(inputs);
-    (
-        Harness {
-            environment,
-            ..harness.clone()
-        },
-        replaced,
-    )
+    restored.environment = environment;
+    (restored, replaced)
 }
 
 /// Rewrites the paths in the nodes' arguments, wrapper and variables that lie inside the project at
