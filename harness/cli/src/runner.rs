@@ -185,7 +185,7 @@ pub(crate) struct Runner<'a> {
     harness: &'a Harness,
     pub reporter: &'a mut Reporter,
     pub signals: Signals,
-    start: Instant,
+    pub start: Instant,
     /// `true` to start no further runs after the first failure.
     pub fail_fast: bool,
     /// `true` to keep the reports of passed runs even if no CI report needs them.

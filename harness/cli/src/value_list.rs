@@ -23,8 +23,9 @@ pub(crate) fn split(key: Key, text: &str) -> Result<Vec<String>, String> {
                 "each latency needs a unit, as in 10ms,1.5s"
             }
             Key::Loss if !value.ends_with('%') => "each loss needs a `%`, as in 0%,0.5%",
-            _ if matches!(value.as_bytes(), [b'0', b'0'..=b'9', ..]) => {
-                "no number may start with 0; write one thousand as 1000"
+            _ if value.is_empty() => "no value may be empty",
+            _ if matches!(value.as_bytes(), [b'0'] | [b'0', b'0'..=b'9', ..]) => {
+                "no whole number may start with 0; write 0.5 or 1000"
             }
             _ => continue,
         };

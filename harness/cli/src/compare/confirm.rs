@@ -44,6 +44,7 @@ impl Comparison {
             let suite = Suite::new(&name, tests, arguments);
             let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.quiet);
             let runs = runner.execute(&suite, SuiteKind::Suite, progress);
+            ranking.results.wall = runner.start.elapsed();
 
             let confirmation = Confirmation {
                 contender: contender.name.clone(),

@@ -56,7 +56,7 @@ fn network_without_a_choice_gives_its_reason_and_fails_the_sweep() {
 #[test]
 fn contender_that_wins_everywhere_is_named_once() {
     let run = Project::new().run(&format!("{PAIR} --node-count 3,5 --no-store"));
-    let expected = "The choice is flood on all 2 networks.\n\n";
+    let expected = "The choice is flood on every network.\n\n";
     assert!(run.stdout.starts_with(expected), "{run}");
 }
 
@@ -107,7 +107,8 @@ fn mistakes_are_reported_before_running() {
     for (options, expected) in [
         ("--latency 1,5s", "each latency needs a unit"),
         ("--loss 0,5%", "each loss needs a `%`"),
-        ("--node-count 1,000", "no number may start with 0"),
+        ("--node-count 1,000", "no whole number may start with 0"),
+        ("--rate 0,5", "write 0.5"),
         ("--node-count 3,3", "`3` is listed twice"),
         ("--topology grid,gird", "gird"),
         ("--rate 10,", "--rate"),

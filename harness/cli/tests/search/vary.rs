@@ -449,3 +449,22 @@ fn settings_that_were_lucky_give_way_however_many_they_are() {
         );
     }
 }
+
+#[test]
+fn runs_of_a_confirmation_count_in_the_table_and_in_the_json() {
+    let project = Project::new();
+    let sweep = "compare --builtin sample --vary fanout=3,5 --node-count 6 --topology total --time-limit 1 \
+                 --rate 10 --seed 1 --no-store --assert net.servers.msgs-per-op<100";
+    let table = project.run(sweep);
+    let mut rows = table.stdout.lines();
+    let row = rows.find(|row| row.contains("  failed later (lost)  "));
+    assert!(row.is_some_and(|row| row.contains("% (seed ")), "{table}");
+
+    let json = project.run(&format!("{sweep} --json")).json();
+    assert_eq!(json["nodes"][0]["validity"], "valid");
+    assert_eq!(json["nodes"][1]["validity"], "invalid");
+    assert_ne!(
+        json["tests"][0]["worst"]["net.servers.msgs-per-op"]["seed"],
+        1
+    );
+}

@@ -3,10 +3,10 @@
 //! For given seeds in simulation, everything outside the objects named `run` is byte-identical for
 //! any number of jobs, unless a signal or a limit on wall time cuts the suite short.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use swelkie_lab::interval::Confidence;
 
-use super::{Counts, Results, RunResult, TestResults, group_anomalies, warnings, worst};
+use super::{Counts, Results, RunResult, TestCase, TestResults, group_anomalies, warnings, worst};
 use crate::portable::portable_here;
 
 /// The version of the format.
@@ -58,13 +58,6 @@ pub fn summary_json(results: &Results) -> Value {
 /// Returns the totals of one test. `all` supplies the name of the test's dependency.
 fn test_summary(results: &TestResults, all: &Results) -> Value {
     let TestResults { test, runs, .. } = *results;
-    let worst_metrics: Map<String, Value> = worst(&test.spec, runs)
-        .into_iter()
-        .map(|(name, worst)| {
-            let value = json!({ "value": worst.value, "seed": worst.seed });
-            (name, value)
-        })
-        .collect();
     let failure_rate = results.failure_rate();
     let interval = failure_rate.interval(Confidence::P95);
 
@@ -84,8 +77,19 @@ fn test_summary(results: &TestResults, all: &Results) -> Value {
             "confidence": 0.95,
         },
         "anomalies": group_anomalies(runs),
-        "worst": worst_metrics,
+        "worst": worst_json(test, runs.iter()),
     })
+}
+
+/// Returns the worst value of each tracked metric in `runs`, with its seed.
+pub(super) fn worst_json<'a>(
+    test: &TestCase,
+    runs: impl Iterator<Item = &'a RunResult> + Clone,
+) -> Value {
+    let entries = worst(&test.spec, runs).into_iter();
+    entries
+        .map(|(name, worst)| (name, json!({ "value": worst.value, "seed": worst.seed })))
+        .collect()
 }
 
 fn run_json(run: &RunResult) -> Value {

@@ -98,9 +98,12 @@ pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
 /// A run that lacks a metric, for example because no value reached all nodes, is ignored for that
 /// metric.
 #[must_use]
-pub fn worst(spec: &RunSpec, runs: &[RunResult]) -> BTreeMap<String, Worst> {
+pub fn worst<'a>(
+    spec: &RunSpec,
+    runs: impl IntoIterator<Item = &'a RunResult> + Clone,
+) -> BTreeMap<String, Worst> {
     // The runs in the shard of an earlier release may have tracked other metrics.
-    let first_run = runs.iter().find_map(RunResult::summary);
+    let first_run = runs.clone().into_iter().find_map(RunResult::summary);
     let stored = first_run
         .iter()
         .flat_map(|summary| summary.metrics.0.keys());
@@ -108,7 +111,7 @@ pub fn worst(spec: &RunSpec, runs: &[RunResult]) -> BTreeMap<String, Worst> {
 
     let mut found = BTreeMap::new();
     for metric in tracked_metrics(spec).into_iter().chain(stored) {
-        if let Some(worst) = metric.worst(runs) {
+        if let Some(worst) = metric.worst(runs.clone()) {
             // If a metric has several limits, the first one decides which direction is worse.
             found.entry(metric.name).or_insert(worst);
         }

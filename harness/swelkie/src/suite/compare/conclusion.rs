@@ -82,7 +82,11 @@ impl Ranking<'_> {
                     "{network}: The choice is {}.",
                     writer.names(&[node])
                 )),
-                None => sentences.extend(own.first().map(|answer| format!("{network}: {answer}"))),
+                None => {
+                    // The second sentence names the candidate that could not be confirmed.
+                    let count = if choice.candidate.is_some() { 2 } else { 1 };
+                    sentences.push(format!("{network}: {}", own.iter().take(count).join(" ")));
+                }
             }
         }
 
@@ -90,10 +94,7 @@ impl Ranking<'_> {
             .iter()
             .map(|choice| Some(self.chosen(choice)?.test.contender_name()));
         if let (Ok(Some(name)), 2..) = ({ names }.all_equal_value(), choices.len()) {
-            sentences = vec![format!(
-                "The choice is {name} on all {} networks.",
-                choices.len()
-            )];
+            sentences = vec![format!("The choice is {name} on every network.")];
         }
 
         let more = format!(
@@ -104,6 +105,11 @@ impl Ranking<'_> {
         let is_tuning = self.is_varied && self.has_limits();
         let advice = if runs == 1 && choices[0].nodes.len() > 1 && !is_tuning {
             Some(format!("{more} to see how much the results vary"))
+        } else if choices
+            .iter()
+            .any(|each| each.has_given_up() && !each.eligible.is_empty())
+        {
+            Some("leave out the settings that failed later to have the others tried".to_owned())
         } else {
             has_ties.then(|| format!("{more} to tell the contenders apart"))
         };

@@ -47,8 +47,13 @@ impl Confirmation {
         Some(&self.tests[run.test])
     }
 
+    /// Returns the run with a fresh seed that has failed, if any.
+    pub(super) fn failed_fresh_run(&self) -> Option<&RunResult> {
+        self.failure().filter(|run| self.has_fresh_seed(run))
+    }
+
     /// Iterates over the runs that have the conditions of the comparison.
-    pub(super) fn fresh_runs(&self) -> impl Iterator<Item = &RunResult> {
+    pub(super) fn fresh_runs(&self) -> impl Iterator<Item = &RunResult> + Clone {
         self.runs.iter().filter(|run| self.has_fresh_seed(run))
     }
 

@@ -89,6 +89,17 @@ impl Ranking<'_> {
                 .map(|command| Fact::command("repeat", command)),
         );
 
+        // The first line is the title, which must not be the answer for only one of the networks.
+        let mut headline = self.caveats();
+        if let (count @ 2.., 2..) = (self.networks().count(), conclusion.sentences.len()) {
+            let chosen = self.choices().filter(|each| self.chosen(each).is_some());
+            headline.push(match chosen.count() {
+                0 => format!("Results on {count} networks"),
+                chosen => format!("There is a choice for {chosen} of {count} networks."),
+            });
+        }
+        headline.extend(conclusion.sentences);
+
         let charts = self.charts();
         let table = self.table(&self.figures(), Medium::Page);
         let tests = self.results.tests.iter().zip(&self.contenders);
@@ -116,7 +127,7 @@ impl Ranking<'_> {
             kind: PageKind::Comparison,
             badge: self.badge(),
             subject: self.results.name.to_owned(),
-            headline: [self.caveats(), conclusion.sentences].concat().join("\n"),
+            headline: headline.join("\n"),
             facts,
             body,
         }

@@ -32,6 +32,7 @@ use swelkie_nodes::registry::NodeEntry;
 use self::choice::compare_scores;
 use self::contender::{Contender, Spread};
 use self::latency::{Latency, MEDIAN};
+use super::json::worst_json;
 use super::{Counts, Results, TestCase};
 
 pub use confirmation::Confirmation;
@@ -254,6 +255,10 @@ impl<'a> Ranking<'a> {
         let mut json = super::json(&self.results);
         json["seed"] = json!(first_seed);
         json["nodes"] = nodes.collect();
+        for (index, node) in self.contenders.iter().enumerate() {
+            let fresh = node.confirmation.iter().flat_map(Confirmation::fresh_runs);
+            json["tests"][index]["worst"] = worst_json(node.test, node.runs.iter().chain(fresh));
+        }
         json
     }
 
@@ -361,10 +366,9 @@ fn registry_entry(test: &TestCase) -> Option<&NodeEntry> {
 /// Returns the names and values of the fields that describe a node in JSON and CSV.
 fn fields(node: &Contender, latency: Latency) -> Vec<(String, Value)> {
     let counts = Counts::from_runs(node.runs);
-    let verdicts = node
-        .runs
-        .iter()
-        .filter_map(|run| Some(run.summary()?.validity));
+    let further = node.confirmation.iter().flat_map(|each| &each.runs);
+    let runs = node.runs.iter().chain(further);
+    let verdicts = runs.filter_map(|run| Some(run.summary()?.validity));
     let worst_verdict = verdicts.min().unwrap_or(Validity::Unknown);
     let mut fields = vec![
         ("node".to_owned(), json!(node.test.contender_name())),

@@ -15,6 +15,7 @@ use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
 use super::latency::{Latency, MAX, MEDIAN};
 use super::{Confirmation, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
+use crate::suite::figures::RunFigures;
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::worst::{TrackedMetric, tracked_metrics};
 use crate::suite::{Counts, TestCase, group_anomalies};
@@ -334,6 +335,11 @@ impl Ranking<'_> {
         {
             table.note("a column with a limit shows the figure of the worst run");
         }
+        if nodes.iter().any(Contender::is_winner) {
+            table.note(
+                "a winner has also passed fresh seeds, which count only in a column with a limit",
+            );
+        }
         if figures.contains(&Figure::Successes) {
             table.note("ok ops: the client operations that succeeded in a run");
         }
@@ -447,6 +453,17 @@ fn format_reach(node: &Contender) -> Option<Cell> {
     // look too good.
     if node.outcome == ContenderOutcome::Failed {
         return None;
+    }
+    // The runs of the comparison do not show what a fresh seed has lost.
+    if let Some(run) = node
+        .confirmation
+        .as_ref()
+        .and_then(Confirmation::failed_fresh_run)
+        && let Some(reach) = RunFigures::of_run(run)?.reach(node.test.spec.workload())
+        && let Some(share) = reach.estimate().filter(|&share| share < 1.0)
+    {
+        let text = format!("{} (seed {})", percent(share), run.seed);
+        return Some(Cell::marked(text, Mark::Missed));
     }
     let Spread { mean, min, max } = node.reach()?;
     Some(with_range(percent(mean.as_f64()), [min, max].map(percent)))
