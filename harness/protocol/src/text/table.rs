@@ -1,7 +1,5 @@
 //! Borderless text tables for a terminal. The first row is the header.
 
-use std::ops::Range;
-
 use comfy_table::{CellAlignment, ColumnConstraint, LineStyle, Table, TableStyle, Width};
 
 /// The number of spaces between two columns.
@@ -52,9 +50,7 @@ pub fn fitted(rows: &[Vec<String>], label_count: usize, max_width: usize) -> Str
     }
 
     let mut blocks = Vec::new();
-    for values in pack(value_widths, remaining) {
-        let values = label_count + values.start..label_count + values.end;
-        let columns: Vec<usize> = (0..label_count).chain(values).collect();
+    for columns in column_groups(&widths, label_count, max_width) {
         blocks.push(render_block(rows, &columns, &widths, label_count));
     }
     blocks.join("\n\n")
@@ -76,17 +72,23 @@ fn narrow(widths: &mut [usize], max_width: usize) {
     }
 }
 
-/// Divides columns into consecutive groups that each fit in `max_width`.
-fn pack(widths: &[usize], max_width: usize) -> Vec<Range<usize>> {
+/// Divides columns of the given `widths` into tables of at most `max_width`, and returns the indices
+/// of each table's columns. Each table starts with the first `label_count` columns. It has at least
+/// one of the others, if there are any, even if that exceeds the width.
+#[must_use]
+pub fn column_groups(widths: &[usize], label_count: usize, max_width: usize) -> Vec<Vec<usize>> {
+    let label_widths = &widths[..label_count.min(widths.len())];
+    let remaining = max_width.saturating_sub(total_width(label_widths) + GAP);
+
     let mut groups = Vec::new();
-    let mut start = 0;
-    for column in 1..widths.len() {
-        if total_width(&widths[start..=column]) > max_width {
-            groups.push(start..column);
+    let mut start = label_count;
+    for column in label_count + 1..widths.len() {
+        if total_width(&widths[start..=column]) > remaining {
+            groups.push((0..label_count).chain(start..column).collect());
             start = column;
         }
     }
-    groups.push(start..widths.len());
+    groups.push((0..label_count).chain(start..widths.len()).collect());
     groups
 }
 

@@ -1,10 +1,7 @@
 //! Terminal text formatting: colors, wrapping, tables and escaping.
 
-use std::mem;
-
 use anstyle::{AnsiColor, Style};
-use swelkie_protocol::text::printable;
-use swelkie_protocol::text::table::{self, GAP};
+use swelkie_protocol::text::{printable, table};
 use textwrap::{WordSeparator, WordSplitter, WrapAlgorithm};
 
 /// The style of a valid verdict.
@@ -123,7 +120,7 @@ impl SummaryWriter {
     /// first `left` columns are left-aligned, and the others are right-aligned. Columns that exceed
     /// the width continue in another table below, which repeats the first column.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
-        let groups = column_groups(&table::widths(rows), self.width);
+        let groups = table::column_groups(&table::widths(rows), 1, self.width);
         for (index, columns) in groups.iter().enumerate() {
             if index > 0 {
                 self.blank_line();
@@ -155,26 +152,6 @@ impl SummaryWriter {
             }
         }
     }
-}
-
-/// Divides columns of the given `widths` into tables of at most `max_width`. Each table starts with
-/// column 0 and has at least one more, even if that exceeds the width.
-fn column_groups(widths: &[usize], max_width: usize) -> Vec<Vec<usize>> {
-    let first_width = widths.first().copied().unwrap_or(0);
-    let mut groups = Vec::new();
-    let mut group = vec![0];
-    let mut used = first_width;
-
-    for (column, &width) in widths.iter().enumerate().skip(1) {
-        if group.len() > 1 && used + GAP + width > max_width {
-            groups.push(mem::replace(&mut group, vec![0]));
-            used = first_width;
-        }
-        group.push(column);
-        used += GAP + width;
-    }
-    groups.push(group);
-    groups
 }
 
 /// Escapes control characters and replaces newlines with spaces, so that untrusted text is safe to
