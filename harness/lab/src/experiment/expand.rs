@@ -87,8 +87,8 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
 
 /// Labels each of the `cells` with the values in which it differs from the others.
 pub(super) fn assign_labels(cells: &mut [Cell]) {
-    let descriptions: Vec<_> = cells.iter().map(CellParser::description).collect();
-    for (cell, labels) in cells.iter_mut().zip(labels(&descriptions)) {
+    let all_labels = labels(&cells.iter().map(|cell| (cell, None)).collect_vec());
+    for (cell, labels) in cells.iter_mut().zip(all_labels) {
         cell.labels = labels;
     }
     // A single cell still needs a label for its row in the tables.
@@ -141,7 +141,6 @@ pub(super) fn threshold_searches(
     let defaults = loader.defaults();
     let mut searches = Vec::new();
     let mut seen = BTreeSet::new();
-    let mut descriptions = Vec::new();
 
     for spanned in blocks {
         let block = spanned.get_ref();
@@ -161,23 +160,19 @@ pub(super) fn threshold_searches(
             }
 
             // A value that is listed twice gives the same search twice.
-            if !seen.insert(search.key(Seed(0))) {
-                continue;
+            if seen.insert(search.key(Seed(0))) {
+                searches.push(search);
             }
-
-            // Leave the searched parameter out of the labels, because it has a column of its own.
-            let mut description = CellParser::description(&search.cell);
-            description
-                .parameters
-                .retain(|(name, _)| *name != search.parameter);
-            descriptions.push(description);
-            searches.push(search);
         }
     }
 
     // Assign labels last. They name the values that differ between searches, so all searches must
     // be known.
-    for (search, labels) in searches.iter_mut().zip(labels(&descriptions)) {
+    let cells = searches
+        .iter()
+        .map(|search| (&search.cell, Some(search.parameter.as_str())));
+    let all_labels = labels(&cells.collect_vec());
+    for (search, labels) in searches.iter_mut().zip(all_labels) {
         search.cell.labels = labels;
     }
     Ok(searches)

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use itertools::Itertools as _;
+use swelkie_nodes::registry::assignments;
 use swelkie_protocol::diagnostic::Spanned;
 
 use super::file::{Block, Values};
 use crate::Origin;
-use crate::cell::STRATEGY;
+use crate::cell::{Cell, STRATEGY};
 
 /// One value for each condition and variable.
 pub(crate) type Combination = BTreeMap<String, Spanned<String>>;
@@ -39,39 +40,44 @@ pub(crate) fn combinations(axes: &[(&str, &Values)], max: usize) -> Option<Vec<C
 /// `(name, value)` pairs, with the values as written in the experiment.
 type Pairs = Vec<(String, String)>;
 
-/// The values of a cell from which its labels are chosen.
-pub(super) struct Description {
-    /// The strategy with its parameters.
-    pub spec: String,
-    /// The name of the strategy.
-    pub strategy: String,
-    /// The parameters that `spec` sets.
-    pub parameters: Pairs,
-    /// The conditions.
-    pub conditions: Pairs,
-    /// The node at which rumors start.
-    pub origin: Origin,
-}
-
 /// Returns the labels of each cell: its values that are not the same in all cells.
+///
+/// The cell of a threshold search is paired with the searched parameter. That parameter is left out
+/// of the labels, because it has a column of its own.
 ///
 /// A fixed origin is always a label. It may be the root of a tree or the center of a star, so the
 /// result may not hold for other nodes.
-pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
+pub(super) fn labels(cells: &[(&Cell, Option<&str>)]) -> Vec<Pairs> {
     // If all cells have the same strategy, give each of its parameters a column. That is narrower
     // than a column of whole specs, such as `sample:fanout=7`.
-    let has_one_strategy = cells.iter().map(|cell| &cell.strategy).all_equal();
-    let values: Vec<Pairs> = cells
+    let has_one_strategy = cells
         .iter()
-        .map(|cell| cell.values(has_one_strategy))
-        .collect();
+        .map(|(cell, _)| strategy_name(cell))
+        .all_equal();
+
+    let mut values = Vec::new();
+    for &(cell, searched) in cells {
+        // Use the cell's strategy, and not the text in the file, which lacks the `among` parameter
+        // that a topology adds.
+        let mut own = conditions(cell);
+        if has_one_strategy {
+            for (name, value) in assignments(&cell.strategy) {
+                if Some(name) != searched {
+                    let label = parameter_label(strategy_name(cell), name);
+                    own.push((label, value.unwrap_or_default().to_owned()));
+                }
+            }
+        } else {
+            own.push((STRATEGY.to_owned(), cell.strategy.clone()));
+        }
+        values.push(own);
+    }
 
     let mut shared = values.first().cloned().unwrap_or_default();
     shared.retain(|label| values.iter().all(|own| own.contains(label)));
 
     let mut all_labels = Vec::new();
-    for (cell, own) in cells.iter().zip(&values) {
-        let mut labels = own.clone();
+    for ((cell, _), mut labels) in cells.iter().zip(values) {
         labels.retain(|label @ (name, _)| {
             let is_fixed_origin = name == "origin" && cell.origin != Origin::Random;
             is_fixed_origin || !shared.contains(label)
@@ -81,20 +87,26 @@ pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
     all_labels
 }
 
-impl Description {
-    /// Returns the conditions, followed by the strategy or, if `by_parameter`, by its parameters.
-    fn values(&self, by_parameter: bool) -> Pairs {
-        let mut values = self.conditions.clone();
-        if !by_parameter {
-            values.push((STRATEGY.to_owned(), self.spec.clone()));
-            return values;
+/// Returns the conditions of `cell`, with the values as written in the experiment.
+fn conditions(cell: &Cell) -> Pairs {
+    // Include these three conditions even if the experiment does not set them. They always have a
+    // value, and a blank in a table would mean "none".
+    let mut conditions = vec![
+        ("nodes".to_owned(), cell.nodes.to_string()),
+        ("topology".to_owned(), cell.topology.to_string()),
+        ("origin".to_owned(), cell.origin.to_string()),
+    ];
+    for (key, value) in &cell.written {
+        if conditions.iter().all(|(name, _)| name != key) {
+            conditions.push((key.clone(), value.clone()));
         }
-
-        for (name, value) in &self.parameters {
-            values.push((parameter_label(&self.strategy, name), value.clone()));
-        }
-        values
     }
+    conditions
+}
+
+fn strategy_name(cell: &Cell) -> &str {
+    let entry = cell.registry.find(&cell.strategy);
+    entry.expect("the strategy was validated").name
 }
 
 /// Returns the header of a parameter's column. If a condition has the same name as the parameter,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie_faults as faults;
 use swelkie_network::Latency;
-use swelkie_nodes::registry::{NodeEntry, SpecError, assignments};
+use swelkie_nodes::registry::{NodeEntry, SpecError};
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::text::list;
 use swelkie_protocol::units::{
@@ -17,7 +17,7 @@ use swelkie_workloads::topology::{self, Shape, Topology};
 
 use super::file::Block;
 use super::load::Loader;
-use super::matrix::{Combination, Description};
+use super::matrix::Combination;
 use crate::cell::{
     Cell, CellError, CellTopology, ClockMode, NO_FAULTS, STRATEGY, ScheduleFile, Until, adjacency,
     node_ids,
@@ -115,40 +115,6 @@ impl<'a> CellParser<'a> {
             .filter(|&key| key != STRATEGY)
             .filter_map(|key| Some((key.to_owned(), self.get(key)?.to_owned())))
             .collect()
-    }
-
-    /// Returns the values from which the labels of `cell`, which is valid, are chosen.
-    pub(super) fn description(cell: &Cell) -> Description {
-        // Include these three conditions even if the experiment does not set them. They always have
-        // a value, and a blank in a table would mean "none".
-        let mut conditions = vec![
-            ("nodes".to_owned(), cell.nodes.to_string()),
-            ("topology".to_owned(), cell.topology.to_string()),
-            ("origin".to_owned(), cell.origin.to_string()),
-        ];
-        for (key, value) in &cell.written {
-            if conditions.iter().all(|(name, _)| name != key) {
-                conditions.push((key.clone(), value.clone()));
-            }
-        }
-
-        // Use the cell's strategy, and not the text in the file, which lacks the `among` parameter
-        // that a topology adds.
-        let spec = cell.strategy.clone();
-        let entry = cell
-            .registry
-            .find(&spec)
-            .expect("the strategy was validated");
-        let parameters = assignments(&spec)
-            .map(|(name, value)| (name.to_owned(), value.unwrap_or_default().to_owned()))
-            .collect();
-        Description {
-            strategy: entry.name.to_owned(),
-            spec,
-            parameters,
-            conditions,
-            origin: cell.origin,
-        }
     }
 
     /// Returns a hash of the running program, if `strategy` is one that the user has added to it.
