@@ -22,19 +22,12 @@ pub(crate) fn combinations(axes: &[(&str, &Values)], max: usize) -> Option<Vec<C
         return None;
     }
 
-    let mut product = vec![Combination::new()];
-    for &(name, values) in axes {
-        let mut extended = Vec::new();
-        for prefix in &product {
-            for value in values.as_slice() {
-                let mut combination = prefix.clone();
-                combination.insert(name.to_owned(), value.clone());
-                extended.push(combination);
-            }
-        }
-        product = extended;
-    }
-    Some(product)
+    let choices = axes.iter().map(|&(name, values)| {
+        let values = values.as_slice().iter();
+        values.map(move |value| (name.to_owned(), value.clone()))
+    });
+    let product = choices.multi_cartesian_product();
+    Some(product.map(Combination::from_iter).collect())
 }
 
 /// `(name, value)` pairs, with the values as written in the experiment.
