@@ -94,7 +94,8 @@ pub struct Cell {
 }
 
 /// The timing of the nodes' gossip rounds relative to each other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub enum ClockMode {
     /// Each node starts its rounds at a random offset.
     Unsynchronized,
@@ -102,31 +103,14 @@ pub enum ClockMode {
     Synchronized,
 }
 
-impl fmt::Display for ClockMode {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(match self {
-            ClockMode::Unsynchronized => "unsynchronized",
-            ClockMode::Synchronized => "synchronized",
-        })
-    }
-}
-
 /// The condition that ends a trial before its horizon.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Until {
     /// No messages or timers are pending.
     Quiescent,
     /// All nodes have all rumors.
     ReachedAll,
-}
-
-impl fmt::Display for Until {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(match self {
-            Until::Quiescent => "quiescent",
-            Until::ReachedAll => "reached-all",
-        })
-    }
 }
 
 /// A fault schedule loaded from a file.
