@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 use swelkie_checkers::{Anomaly, AnomalyKind};
 
 use crate::offset_mistake::OffsetMistake;
@@ -43,8 +44,9 @@ pub struct Cause {
 }
 
 /// The reason for some anomalies, as far as the history and the journal prove it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Reason {
     /// A node received a value, then restarted without it.
     LostOnRestart,
@@ -96,6 +98,7 @@ pub enum Reason {
     /// A mistake with the offsets of a log. It is serialized as the name of the mistake, such as
     /// `offset-shifted`.
     #[serde(untagged)]
+    #[strum(transparent)]
     Offsets(OffsetMistake),
 }
 
@@ -103,31 +106,7 @@ impl Reason {
     /// Returns the name of the reason in a [`Cause::key`], such as `not-retried`.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Reason::LostOnRestart => "lost-on-restart",
-            Reason::NotStored => "not-stored",
-            Reason::NotRetried => "not-retried",
-            Reason::NotResumed => "not-resumed",
-            Reason::NotReplicated => "not-replicated",
-            Reason::NoRoute => "no-route",
-            Reason::NeverSent => "never-sent",
-            Reason::SentWhenRead => "sent-when-read",
-            Reason::TooLate => "too-late",
-            Reason::TypeMismatch => "type-mismatch",
-            Reason::StateReset => "state-reset",
-            Reason::ClockRollback => "clock-rollback",
-            Reason::BlockedOnReply => "blocked-on-reply",
-            Reason::Rounded => "rounded",
-            Reason::UnreadReply => "unread-reply",
-            Reason::DiscardedReply => "discarded-reply",
-            Reason::FailedCas => "failed-cas",
-            Reason::Overwritten => "overwritten",
-            Reason::ConvergedWrong => "converged-wrong",
-            Reason::StaleRead => "stale-read",
-            Reason::MalformedReply => "malformed-reply",
-            Reason::NodeAssertion => "node-assertion",
-            Reason::Offsets(mistake) => mistake.name(),
-        }
+        self.into()
     }
 }
 
