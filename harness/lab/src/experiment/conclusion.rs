@@ -3,7 +3,7 @@
 use itertools::Itertools as _;
 use swelkie_nodes::registry::assignments;
 use swelkie_nodes::strategy::Among;
-use swelkie_protocol::text::{counted, grouped, list, three_digits};
+use swelkie_protocol::text::{counted, grouped, list, quantity, three_digits};
 use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
 
@@ -287,7 +287,7 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     };
 
     if is_smallest_enough {
-        let smallest = search.candidates.display(search.candidates.value(0));
+        let smallest = search.candidates.label(0);
         let mut text = format!(
             "{setting}, even the smallest setting, {parameter}={smallest}, is enough {goal}."
         );
@@ -299,7 +299,7 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
 
     if threshold.is_falling {
         let candidates = &search.candidates;
-        let display = |index: usize| candidates.display(candidates.value(index));
+        let display = |index: usize| candidates.label(index);
         let [low, high] = threshold.range;
         let enough = match low {
             0 => format!("{parameter}={}", display(0)),
@@ -345,10 +345,7 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     };
     let mut text = format!("{setting}, {} {goal}.", requirement(search, &value));
     if let Some(undecided) = threshold.undecided() {
-        let label = |index| {
-            let value = search.candidates.display(search.candidates.value(index));
-            format!("{parameter}={value}")
-        };
+        let label = |index| format!("{parameter}={}", search.candidates.label(index));
         let enough = label(undecided.end() + 1);
         text += &match undecided.start().checked_sub(1) {
             Some(short) => format!(
@@ -367,9 +364,7 @@ fn describe_irrelevance(threshold: &Threshold) -> Option<String> {
     let parameter = &threshold.parameter;
     let evidence = threshold.observed.evidence();
     let (&largest, _) = evidence.last_key_value().filter(|(index, _)| **index > 0)?;
-    let largest = threshold
-        .candidates
-        .display(threshold.candidates.value(largest));
+    let largest = threshold.candidates.label(largest);
 
     let is_flawless = evidence.values().all(|each| each.estimate == 1.0);
     Some(format!(
@@ -432,16 +427,18 @@ fn requirement(search: &Search, value: &str) -> String {
 /// best candidate, if a larger one did significantly worse.
 fn describe_tried(threshold: &Threshold) -> String {
     let candidates = &threshold.candidates;
-    let display = |index: usize| candidates.display(candidates.value(index));
     let evidence = threshold.observed.evidence();
-    let tried: Vec<String> = evidence.keys().map(|&index| display(index)).collect();
+    let tried: Vec<String> = evidence
+        .keys()
+        .map(|&index| candidates.label(index))
+        .collect();
     let mut text = format!("The search tried {}.", list(&tried, tried.len()));
 
     if let Some(best) = peak(&evidence) {
         let estimate = Estimate::proportion(evidence[&best].reached_all, Confidence::P95);
         text += &format!(
             " The best setting was {}, with which {} reached all nodes. A larger setting did worse.",
-            display(best),
+            candidates.label(best),
             estimate.format_percent()
         );
     }
@@ -452,14 +449,9 @@ fn describe_tried(threshold: &Threshold) -> String {
 fn cost(threshold: &Threshold) -> Option<String> {
     let parameter = &threshold.parameter;
     let value = threshold.candidates.display(threshold.sufficient_value()?);
-    let messages = three_digits(threshold.messages_per_value()?);
+    let messages = quantity(threshold.messages_per_value()?, "message", "messages");
 
-    let noun = if messages == "1" {
-        "message"
-    } else {
-        "messages"
-    };
-    let text = format!("At {parameter}={value}, a value costs {messages} {noun}");
+    let text = format!("At {parameter}={value}, a value costs {messages}");
     let flooding = threshold.observed.flooding.map(three_digits);
     Some(match (flooding, poor_saving_of(threshold)) {
         (Some(flooding), Some(saving)) => {

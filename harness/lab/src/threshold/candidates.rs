@@ -238,6 +238,11 @@ impl Candidates {
         }
     }
 
+    /// Formats the value of a candidate for a reader, like [`Candidates::display`].
+    pub(crate) fn label(&self, candidate: usize) -> String {
+        self.display(self.value(candidate))
+    }
+
     /// Formats a candidate as it is passed to the nodes, with as many decimal places as the
     /// candidates need.
     #[must_use]

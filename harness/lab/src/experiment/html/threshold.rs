@@ -102,7 +102,7 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
             let mut ends = [*undecided.start(), *undecided.end()]
                 .into_iter()
                 .dedup()
-                .map(|end| candidates.display(candidates.value(end)));
+                .map(|end| candidates.label(end));
             bands.push(Band {
                 name: format!(
                     "undecided for the target {}: {}",
