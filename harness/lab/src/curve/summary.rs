@@ -347,6 +347,19 @@ impl Curve {
         line
     }
 
+    /// Returns the name, the figures and the verdict of each setting, followed by the references,
+    /// which have no verdict.
+    fn named_rows(&self) -> Vec<(String, Figures, Option<Side>)> {
+        let mut rows = Vec::new();
+        for row in self.rows() {
+            rows.push((self.label(&row), row.figures, row.verdict));
+        }
+        for (name, figures) in self.reference_rows() {
+            rows.push((name, figures, None));
+        }
+        rows
+    }
+
     fn reference_rows(&self) -> Vec<(String, Figures)> {
         let mut rows = Vec::new();
         if let Some(references) = &self.references {
@@ -359,12 +372,8 @@ impl Curve {
     /// Returns a table of all settings that were tried, followed by the references.
     #[must_use]
     pub fn table(&self) -> Table {
-        let settings = self
-            .rows()
-            .into_iter()
-            .map(|row| (self.label(&row), row.figures));
         let mut rows = Vec::new();
-        for (name, figures) in settings.chain(self.reference_rows()) {
+        for (name, figures, _) in self.named_rows() {
             let mark = if figures.is_spreading { " *" } else { "" };
             rows.push(vec![
                 name + mark,
@@ -488,15 +497,7 @@ pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
     )?;
 
     for curve in curves {
-        let settings = curve
-            .rows()
-            .into_iter()
-            .map(|row| (curve.label(&row), row.figures, row.verdict));
-        let references = curve
-            .reference_rows()
-            .into_iter()
-            .map(|(name, figures)| (name, figures, None));
-        for (name, figures, verdict) in settings.chain(references) {
+        for (name, figures, verdict) in curve.named_rows() {
             write_row(
                 &mut csv,
                 [
