@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
+use serde::Serialize;
 use strum::IntoStaticStr;
 use swelkie_checkers::Nanos;
 
@@ -94,7 +95,8 @@ impl StoredOperation {
 }
 
 /// The outcome of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, IntoStaticStr)]
+#[serde(into = "&'static str")]
 #[strum(serialize_all = "lowercase")]
 pub enum Completion {
     /// The operation never completed.

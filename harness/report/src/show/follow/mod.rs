@@ -14,7 +14,7 @@ mod tree;
 
 use std::io;
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use serde_json::value::RawValue;
 use swelkie_analysis::causes::explain_stored_value;
 use swelkie_analysis::propagation::{Path, Selection, StoredValues};
@@ -67,17 +67,9 @@ pub struct AddRequest {
     /// The completion time, or `None` if the operation is pending.
     pub completed_ns: Option<Nanos>,
     /// The outcome, which is serialized as `ok`, `fail`, `info` or `pending`.
-    #[serde(serialize_with = "serialize_completion")]
     pub outcome: Completion,
     /// The error kind and description, if the operation did not succeed.
     pub error: Option<(String, String)>,
-}
-
-fn serialize_completion<S: Serializer>(
-    completion: &Completion,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(completion.as_str())
 }
 
 /// The first read that returned a value which no client added.
