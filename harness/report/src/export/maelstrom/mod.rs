@@ -113,18 +113,6 @@ fn validity(validity: Validity) -> &'static str {
     }
 }
 
-/// Returns a metric rounded down to an integer. Durations are in milliseconds.
-fn integer(report: &Report, name: &str) -> Option<u64> {
-    report
-        .metrics
-        .get(name)
-        .map(|metric| metric.as_f64() as u64)
-}
-
-fn count(report: &Report, name: &str) -> u64 {
-    integer(report, name).unwrap_or(0)
-}
-
 /// Returns the counts of completed operations by outcome. The verdict is valid if every kind of
 /// operation succeeded at least once, and unknown otherwise.
 fn stats(report: &Report) -> Map {
@@ -143,7 +131,7 @@ fn stats(report: &Report) -> Map {
 
 /// Returns the verdict of Jepsen's `stats` checker for the operations whose metrics have `prefix`.
 fn success_validity(report: &Report, prefix: &str) -> Validity {
-    if count(report, &format!("{prefix}.ok")) > 0 {
+    if report.metrics.count_of(&format!("{prefix}.ok")) > 0 {
         Validity::Valid
     } else {
         Validity::Unknown
@@ -152,9 +140,9 @@ fn success_validity(report: &Report, prefix: &str) -> Validity {
 
 /// Returns the counts by outcome of the operations whose metrics have `prefix`.
 fn outcomes(report: &Report, prefix: &str, verdict: Validity) -> Map {
-    let ok = count(report, &format!("{prefix}.ok"));
-    let fail = count(report, &format!("{prefix}.fail"));
-    let info = count(report, &format!("{prefix}.info"));
+    let ok = report.metrics.count_of(&format!("{prefix}.ok"));
+    let fail = report.metrics.count_of(&format!("{prefix}.fail"));
+    let info = report.metrics.count_of(&format!("{prefix}.info"));
     Map::default()
         .with(":valid?", validity(verdict))
         .with(":count", ok + fail + info)
@@ -173,8 +161,8 @@ struct Traffic {
 impl Traffic {
     fn read(report: &Report, prefix: &str) -> Traffic {
         Traffic {
-            sent: count(report, &format!("{prefix}.msgs")),
-            received: count(report, &format!("{prefix}.delivered")),
+            sent: report.metrics.count_of(&format!("{prefix}.msgs")),
+            received: report.metrics.count_of(&format!("{prefix}.delivered")),
         }
     }
 
@@ -202,7 +190,7 @@ fn net(report: &Report) -> Map {
         received: clients.received + servers.received,
     };
 
-    let operations = count(report, "ops.count");
+    let operations = report.metrics.count_of("ops.count");
     Map::default()
         .with_map(":all", all.counts_with_ratio(operations))
         .with_map(":clients", clients.counts())
@@ -237,7 +225,9 @@ fn workload(report: &Report) -> Map {
 
 /// Returns a metric of the workload's checker, rounded down to an integer.
 fn workload_metric(report: &Report, name: &str) -> Option<u64> {
-    integer(report, &format!("{}.{name}", report.spec.workload()))
+    let name = format!("{}.{name}", report.spec.workload());
+    // Durations are in milliseconds.
+    Some(report.metrics.get(&name)?.as_f64() as u64)
 }
 
 /// Adds `:NAME-count` for each of `names` that the workload's checker measured.
