@@ -250,7 +250,10 @@ impl Case {
     pub fn headline(&self) -> &str {
         match (&self.outcome, &self.expected) {
             (CaseOutcome::Checked(_), Expected::Unmet(reason)) => reason,
-            (outcome, _) => outcome.headline(),
+            (CaseOutcome::Checked(report), _) => &report.headline,
+            (CaseOutcome::NotRun(reason) | CaseOutcome::Unfinished(reason), _) => reason,
+            (CaseOutcome::Skipped { reason, .. }, _) => reason,
+            (CaseOutcome::Aggregate { headline, .. }, _) => headline,
         }
     }
 
@@ -281,18 +284,6 @@ impl Case {
         match (anomaly, self.status()) {
             (Some(anomaly), Status::Failed) => anomaly.kind.as_str(),
             _ => self.verdict(),
-        }
-    }
-}
-
-impl CaseOutcome {
-    fn headline(&self) -> &str {
-        match self {
-            CaseOutcome::Checked(report) => &report.headline,
-            CaseOutcome::NotRun(reason)
-            | CaseOutcome::Unfinished(reason)
-            | CaseOutcome::Skipped { reason, .. } => reason,
-            CaseOutcome::Aggregate { headline, .. } => headline,
         }
     }
 }

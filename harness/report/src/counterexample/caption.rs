@@ -237,12 +237,18 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 "The first operation that sets that value is " code { (label(write)) } " ("
                 (describe_origin(&write.origin)) "), which began only later."
             },
-            Reason::Conflict { possible, overwritten, .. } => {
+            Reason::Conflict { possible, overwritten, only_node, .. } => {
                 @if *overwritten {
                     "That is an older value, which an acknowledged write had replaced. "
                 }
                 (explain_possible_values(possible))
-                (assign_blame(sole_culprit(register, offender), &key))
+                @if let (true, Some(node)) = (only_node, &offender.origin.node) {
+                    " Without the reads of " (name(node)) ", the history of " (key)
+                    " is linearizable."
+                } @else {
+                    // "Those operations" are the ones that the preceding sentence mentions.
+                    " The bug may also be in one of those operations."
+                }
             }
             Reason::Refused { .. } => {}
         }
@@ -280,28 +286,6 @@ pub(super) fn value_after(operation: &RegisterOperation) -> Option<&String> {
         Action::Cas { to, .. } => Some(to),
         Action::Step { state, .. } => state.as_ref(),
         Action::RejectedCas { .. } | Action::CasNotFound => None,
-    }
-}
-
-/// Returns the offender's node, if the history is linearizable without the reads of that node.
-fn sole_culprit<'a>(register: &Register, offender: &'a RegisterOperation) -> Option<&'a str> {
-    match register.reason {
-        Reason::Conflict {
-            only_node: true, ..
-        } => offender.origin.node.as_deref(),
-        _ => None,
-    }
-}
-
-/// Blames a conflict on `culprit`. Without a culprit, refers to the other operations, which
-/// [`explain_possible_values`] mentions in the preceding sentence.
-fn assign_blame(culprit: Option<&str>, key: &str) -> Html {
-    html! {
-        @if let Some(node) = culprit {
-            " Without the reads of " (name(node)) ", the history of " (key) " is linearizable."
-        } @else {
-            " The bug may also be in one of those operations."
-        }
     }
 }
 
