@@ -32,7 +32,7 @@ use swelkie_checkers::Validity;
 use swelkie_checkers::catalog::is_key_metric;
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
-use swelkie_protocol::text::truncate_bytes;
+use swelkie_protocol::text::{list, truncate_bytes};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
@@ -358,8 +358,7 @@ pub(crate) fn fault_summary(report: &Report) -> String {
     if labels.len() <= MAX_NAMES {
         return labels.join(", ");
     }
-    let (named, rest) = labels.split_at(MAX_NAMES);
-    format!("{} and {} more", named.join(", "), rest.len())
+    list(&labels, MAX_NAMES)
 }
 
 /// Returns the name that the user gave to a fault, or else its kind.

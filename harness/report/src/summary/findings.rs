@@ -53,16 +53,12 @@ pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Det
         } else if index < max_causes || cause.is_node_assertion() {
             write_cause(out, report, cause, detail);
         } else {
-            rest.push(cause);
+            rest.push(cause.label(&report.anomalies));
         }
     }
 
     if !rest.is_empty() {
-        let counts: Vec<String> = rest
-            .iter()
-            .map(|cause| cause.label(&report.anomalies))
-            .collect();
-        out.line(&format!("  … and more: {}", safe(&counts.join(", "))));
+        out.line(&format!("  … and more: {}", safe(&rest.join(", "))));
         if let Some(show) = show_command(report) {
             out.line(&format!("      full list: {show} --all"));
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use swelkie_analysis::warnings::Coverage;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::catalog::{MEDIAN, TIME_TO_REPLY, as_time_to_all};
@@ -474,17 +475,12 @@ fn quantiles(metrics: &Metrics, name: &str) -> Option<String> {
 /// Formats the nonzero counts directly under `prefix` in descending order, such as
 /// `partition 10, node-down 3`.
 fn largest_first(metrics: &Metrics, prefix: &str) -> String {
-    let mut counts: Vec<(u64, &str)> = metrics
+    metrics
         .0
         .iter()
         .filter_map(|(name, metric)| Some((metric.as_f64() as u64, name.strip_prefix(prefix)?)))
         .filter(|(count, name)| *count > 0 && !name.contains('.'))
-        .collect();
-    counts.sort_by_key(|&(count, name)| (std::cmp::Reverse(count), name));
-
-    let entries: Vec<String> = counts
-        .into_iter()
+        .sorted_by_key(|&(count, name)| (std::cmp::Reverse(count), name))
         .map(|(count, name)| format!("{name} {}", grouped(count)))
-        .collect();
-    entries.join(", ")
+        .join(", ")
 }

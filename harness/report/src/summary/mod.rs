@@ -73,12 +73,7 @@ pub struct Overview {
 /// Renders the summary of a run without line wrapping. The result ends with a newline.
 #[must_use]
 pub fn summary(report: &Report, color: bool) -> String {
-    render(
-        SummaryWriter::new(color),
-        report,
-        run_label(report),
-        Detail::Abridged,
-    )
+    wrapped_summary(report, color, usize::MAX, Detail::Abridged)
 }
 
 /// Renders the summary of a run, wrapped to `width` columns.

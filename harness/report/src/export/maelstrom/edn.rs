@@ -1,8 +1,9 @@
 //! Formats values as [EDN](https://github.com/edn-format/edn).
 
-use std::fmt::{self, Display, Write as _};
+use std::fmt::{self, Display};
 use std::str::Chars;
 
+use itertools::Itertools as _;
 use serde_json::value::RawValue;
 use swelkie_checkers::canonicalize;
 
@@ -60,22 +61,18 @@ impl Map {
             Value::Map(map) => format!("{key} {}", map.pretty_at(column + key.len() + 2)),
         });
         let separator = format!(",\n{}", " ".repeat(column + 1));
-        format!("{{{}}}", entries.collect::<Vec<_>>().join(&separator))
+        format!("{{{}}}", entries.format(&separator))
     }
 }
 
 /// Formats the map on one line.
 impl Display for Map {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_char('{')?;
-        for (index, (key, value)) in self.0.iter().enumerate() {
-            let separator = if index == 0 { "" } else { ", " };
-            match value {
-                Value::Text(text) => write!(f, "{separator}{key} {text}")?,
-                Value::Map(map) => write!(f, "{separator}{key} {map}")?,
-            }
-        }
-        f.write_char('}')
+        let entries = self.0.iter().map(|(key, value)| match value {
+            Value::Text(text) => format!("{key} {text}"),
+            Value::Map(map) => format!("{key} {map}"),
+        });
+        write!(f, "{{{}}}", entries.format(", "))
     }
 }
 
@@ -166,7 +163,7 @@ fn from_step(parts: &[&RawValue]) -> String {
 }
 
 fn vector(items: impl Iterator<Item = String>) -> String {
-    format!("[{}]", items.collect::<Vec<_>>().join(" "))
+    format!("[{}]", items.format(" "))
 }
 
 #[cfg(test)]

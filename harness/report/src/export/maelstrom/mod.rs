@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::Path;
 
+use itertools::Itertools as _;
 use swelkie_checkers::stats::functions;
 use swelkie_checkers::{AnomalyKind, CauseKind, Metric, Validity};
 use swelkie_engine::journal::{EventType, FaultEvent, HistoryRecord, OperationEvent};
@@ -213,11 +214,7 @@ fn workload(report: &Report) -> Map {
     if let Some(verdict) = verdict
         && !verdict.anomaly_kinds.is_empty()
     {
-        let kinds: Vec<String> = verdict
-            .anomaly_kinds
-            .iter()
-            .map(|kind| keyword(kind))
-            .collect();
+        let mut kinds = verdict.anomaly_kinds.iter().map(|kind| keyword(kind));
         map = map.with(":anomaly-types", format!("({})", kinds.join(" ")));
     }
     map

@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 use swelkie_protocol::Time;
 
@@ -226,9 +227,7 @@ impl Selector<'_> {
     }
 
     fn positions(&self, is_selected: impl Fn(&Digest) -> bool) -> Vec<usize> {
-        (0..self.digests.len())
-            .filter(|&position| is_selected(&self.digests[position]))
-            .collect()
+        self.digests.iter().positions(is_selected).collect()
     }
 
     /// Returns the last message that a node received before it completed the operation at `position`.

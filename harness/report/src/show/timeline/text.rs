@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use anstyle::Style;
+use itertools::Itertools as _;
 use swelkie_engine::DropReason;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::Time;
@@ -216,18 +217,16 @@ pub(super) fn row(
 ) -> String {
     let painter = SummaryWriter::new(color);
     let line = Line::for_entry(entry, detail);
-    let mut texts: Vec<String> = earlier
+    let text = earlier
         .iter()
         .map(|entry| Line::for_entry(entry, detail).text)
-        .collect();
-    texts.push(line.text);
-    let parts: Vec<String> = texts
-        .chunk_by(|left, right| left == right)
-        .map(|same| match same.len() {
-            1 => same[0].clone(),
-            count => format!("{} ×{count}", same[0]),
+        .chain([line.text])
+        .dedup_with_count()
+        .map(|(count, text)| match count {
+            1 => text,
+            _ => format!("{text} ×{count}"),
         })
-        .collect();
+        .join(", ");
 
     let mark = match relevance {
         Relevance::Evidence => painter.paint(">", BAD),
@@ -235,11 +234,7 @@ pub(super) fn row(
     };
     let time = painter.paint(&format!("{:>11}", seconds(entry.event.time)), FAINT);
     let label = painter.paint(&format!("{:LABEL_WIDTH$}", line.label), line.style);
-    format!(
-        "{mark}{time}  {:name_width$}  {label}  {}",
-        line.place,
-        parts.join(", ")
-    )
+    format!("{mark}{time}  {:name_width$}  {label}  {text}", line.place)
 }
 
 /// Formats a time in seconds. The time is rounded down to a microsecond, so that passing an event's
