@@ -12,6 +12,8 @@
 //! that cause it. The transactions are stacked in the order of the cycle, so edges and labels never
 //! cross, however long the cycle is.
 
+use std::collections::BTreeMap;
+
 use maud::{Html, html};
 use swelkie_checkers::counterexample::{Cycle, Dependency, Transaction};
 use swelkie_protocol::text::counted;
@@ -53,13 +55,6 @@ struct Cell {
     width: usize,
 }
 
-/// A step at which an edge starts or ends.
-struct EdgeEnd {
-    step: usize,
-    /// The CSS class of the edge.
-    class: &'static str,
-}
-
 /// A transaction and its position.
 struct Row<'a> {
     transaction: &'a Transaction,
@@ -70,7 +65,11 @@ struct Row<'a> {
 
 impl<'a> Row<'a> {
     /// Lays out a transaction. The steps in `ends` are highlighted, and never omitted.
-    fn new(transaction: &'a Transaction, top: usize, ends: &[EdgeEnd]) -> Row<'a> {
+    fn new(
+        transaction: &'a Transaction,
+        top: usize,
+        ends: &BTreeMap<usize, &'static str>,
+    ) -> Row<'a> {
         let mut row = Row {
             transaction,
             top,
@@ -87,8 +86,8 @@ impl<'a> Row<'a> {
         };
 
         for (index, step) in transaction.steps.iter().enumerate() {
-            if let Some(end) = ends.iter().find(|end| end.step == index) {
-                row.push(Some(index), step_label(step, MAX_INVOLVED_CHARS), end.class);
+            if let Some(class) = ends.get(&index) {
+                row.push(Some(index), step_label(step, MAX_INVOLVED_CHARS), class);
             } else if index < leading_steps {
                 row.push(Some(index), step_label(step, MAX_OTHER_CHARS), "other");
             } else if !row.ends_with_ellipsis() {
@@ -309,18 +308,16 @@ fn lay_out_rows<'a>(cycle: &Cycle, transactions: &'a [Transaction]) -> Option<Ve
     Some(rows)
 }
 
-/// Returns the steps of the transaction with history index `index` at which edges start or end.
-fn edge_ends(cycle: &Cycle, index: usize) -> Vec<EdgeEnd> {
-    let mut ends = Vec::new();
+/// Returns the steps of the transaction with history index `index` at which edges start or end,
+/// each with the CSS class of its first edge.
+fn edge_ends(cycle: &Cycle, index: usize) -> BTreeMap<usize, &'static str> {
+    let mut ends = BTreeMap::new();
     for edge in &cycle.edges {
         for (transaction, step) in [(edge.from, edge.from_step), (edge.to, edge.to_step)] {
             if transaction == index
                 && let Some(step) = step
             {
-                ends.push(EdgeEnd {
-                    step,
-                    class: edge.kind.name(),
-                });
+                ends.entry(step).or_insert(edge.kind.name());
             }
         }
     }
