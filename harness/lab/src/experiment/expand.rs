@@ -27,7 +27,7 @@ const MAX_COMBINATIONS: usize = 100_000;
 /// Checks that some strategy uses each variable of `blocks` and of the defaults. Otherwise, the
 /// values that the user meant to compare would silently collapse into one cell.
 pub(super) fn check_variables(loader: &Loader, blocks: &[&Block]) -> Result<(), Diagnostic> {
-    let all_blocks = blocks.iter().copied().chain([loader.defaults()]);
+    let all_blocks = blocks.iter().copied().chain([&loader.defaults]);
     let strategies: Vec<&Spanned<String>> = all_blocks
         .clone()
         .filter_map(|block| block.strategy.as_ref())
@@ -54,7 +54,7 @@ pub(super) fn check_variables(loader: &Loader, blocks: &[&Block]) -> Result<(), 
 
 /// Expands `[[cells]]` blocks into labeled cells.
 pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Cell>, Diagnostic> {
-    let defaults = loader.defaults();
+    let defaults = &loader.defaults;
     let mut cells = Vec::new();
     let mut seen = BTreeSet::new();
 
@@ -138,7 +138,7 @@ pub(super) fn threshold_searches(
     loader: &Loader,
     blocks: &[Spanned<SearchBlock>],
 ) -> Result<Vec<Search>, Diagnostic> {
-    let defaults = loader.defaults();
+    let defaults = &loader.defaults;
     let mut searches = Vec::new();
     let mut seen = BTreeSet::new();
 
@@ -212,7 +212,7 @@ fn expectations(
 ) -> Result<Vec<Expectation>, Diagnostic> {
     // A block's expectations replace the defaults as a whole, and not metric by metric.
     let by_metric = if block.expect.is_empty() {
-        &loader.defaults().expect
+        &loader.defaults.expect
     } else {
         &block.expect
     };

@@ -19,9 +19,9 @@ pub(crate) struct Loader {
     /// The directory that paths in the experiment are relative to.
     directory: PathBuf,
     /// The `[defaults]` block.
-    defaults: Block,
+    pub(super) defaults: Block,
     /// The strategies that the experiment can name.
-    registry: Registry,
+    pub(super) registry: Registry,
     /// The files read so far. A file may be a pipe, so it is read only once.
     files: RefCell<BTreeMap<PathBuf, String>>,
 }
@@ -43,16 +43,6 @@ impl Loader {
             registry: registry.clone(),
             ..Loader::default()
         }
-    }
-
-    /// Returns the registry of strategies.
-    pub(super) fn registry(&self) -> &Registry {
-        &self.registry
-    }
-
-    /// Returns the `[defaults]` block.
-    pub(super) fn defaults(&self) -> &Block {
-        &self.defaults
     }
 
     /// Returns the path of a file that the experiment refers to.

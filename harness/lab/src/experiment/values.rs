@@ -70,13 +70,13 @@ impl<'a> CellParser<'a> {
         // the topology is the complete graph. That graph is the default, so naming it must have the
         // same effect as naming no topology.
         if !matches!(topology, CellTopology::Shape(Shape::Total)) {
-            strategy = self.loader.registry().for_named_topology(&strategy);
+            strategy = self.loader.registry.for_named_topology(&strategy);
         }
 
         Ok(Cell {
             build: self.build(&strategy)?,
             strategy,
-            registry: self.loader.registry().clone(),
+            registry: self.loader.registry.clone(),
             nodes,
             topology,
             latency,
@@ -120,7 +120,7 @@ impl<'a> CellParser<'a> {
     /// Returns a hash of the running program, if `strategy` is one that the user has added to it.
     fn build(&self, strategy: &str) -> Result<Option<u64>, Diagnostic> {
         // An unknown strategy is reported later, along with invalid parameters.
-        let entry = self.loader.registry().find(strategy);
+        let entry = self.loader.registry.find(strategy);
         if entry.is_none_or(NodeEntry::is_builtin) {
             return Ok(None);
         }
