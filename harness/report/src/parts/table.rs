@@ -29,6 +29,8 @@ pub struct Table {
     rows: Vec<Vec<Cell>>,
     /// The number of columns at the left that contain text. The others contain numbers.
     text_columns: usize,
+    /// The number of columns that identify a row. A terminal repeats them if it splits the table.
+    pub label_columns: usize,
     /// The width at which a terminal wraps the first column.
     pub name_width: usize,
     /// The explanations below the table.
@@ -50,6 +52,7 @@ impl Table {
             titles: used.iter().map(|&column| titles[column].into()).collect(),
             rows: rows.iter().map(select).collect(),
             text_columns: used.partition_point(|&column| column < texts.len()),
+            label_columns: 1,
             name_width: NAME_WIDTH,
             notes: Vec::new(),
         }
@@ -91,7 +94,8 @@ impl Table {
         };
 
         out.blank_line();
-        out.table(
+        out.table_with_labels(
+            self.label_columns,
             self.text_columns,
             &self.terminal_rows(name_width.min(self.name_width)),
         );
@@ -212,6 +216,21 @@ mod tests {
         ] {
             assert_eq!(wrap_name(&name, 20), wrapped);
         }
+    }
+
+    #[test]
+    fn split_table_repeats_all_its_labels() {
+        let row = ["hub", "30%", "1", "2"].map(Cell::from).to_vec();
+        let mut table = Table::new(
+            &["node", "loss"],
+            &["first figure", "second figure"],
+            &[row],
+        );
+        table.label_columns = 2;
+
+        let mut out = SummaryWriter::new(false).with_width(30);
+        table.write(&mut out);
+        assert_eq!(out.into_text().matches("hub   30%").count(), 2);
     }
 
     #[test]

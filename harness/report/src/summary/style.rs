@@ -120,7 +120,12 @@ impl SummaryWriter {
     /// first `left` columns are left-aligned, and the others are right-aligned. Columns that exceed
     /// the width continue in another table below, which repeats the first column.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
-        let groups = table::column_groups(&table::widths(rows), 1, self.width);
+        self.table_with_labels(1, left, rows);
+    }
+
+    /// Appends a [table](Self::table) in which it takes the first `labels` columns to identify a row.
+    pub(crate) fn table_with_labels(&mut self, labels: usize, left: usize, rows: &[Vec<String>]) {
+        let groups = table::column_groups(&table::widths(rows), labels, self.width);
         for (index, columns) in groups.iter().enumerate() {
             if index > 0 {
                 self.blank_line();

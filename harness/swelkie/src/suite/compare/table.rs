@@ -276,6 +276,7 @@ impl Ranking<'_> {
             .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(&labels, &titles, &rows);
+        table.label_columns += nodes.first().map_or(0, |node| node.test.network.len());
         self.explain_figures(&mut table, &figures, medium);
         table
     }
