@@ -1,6 +1,5 @@
 //! Warnings about options whose effect shows only after the run.
 
-use std::env;
 use std::ffi::OsStr;
 use std::path::Path;
 
@@ -12,7 +11,6 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{Key, RunSpec};
 use swelkie_store::report::{Warning, WarningKind};
 
-use crate::environment::is_inherited;
 use crate::plan::Resolved;
 
 /// Returns a warning if the run reached the operation limit before its time limit.
@@ -98,11 +96,16 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
     Some(Warning::new(WarningKind::Option, text).about(Key::Sim.name()))
 }
 
-/// Returns `true` unless `stderr` gives a cause that has nothing to do with the environment. A missing
-/// variable shows in its name, or in a module, library or command that is not found.
+/// Returns `true` if `stderr` is empty, or has a message that a missing variable typically causes.
+///
+/// This warning is stored, so it must not depend on the user's shell. [`crate::dropped`] names the
+/// variables of that shell which the program mentions.
 fn may_lack_variable(stderr: &str) -> bool {
-    const SIGNS: [&str; 10] = [
+    const SIGNS: [&str; 12] = [
         "environ",
+        // The last frame of a failed lookup in `os.environ`, since Python 3.11 and before it.
+        "<frozen os>",
+        "/os.py",
         "notpresent",
         "not set",
         "unbound",
@@ -113,21 +116,17 @@ fn may_lack_variable(stderr: &str) -> bool {
         "cannot load",
         "shared librar",
     ];
-    let is_withheld =
-        |name: &str| name.len() > 1 && env::var_os(name).is_some() && !is_inherited(name);
 
-    // Every panic of Rust mentions this variable.
-    let mut lines = stderr
+    if stderr.trim().is_empty() {
+        return true;
+    }
+
+    // Skip the hint about backtraces, which follows every panic of Rust.
+    stderr
         .lines()
-        .filter(|line| !line.contains("RUST_BACKTRACE"));
-    stderr.trim().is_empty()
-        || lines.any(|line| {
-            let lowercase = line.to_lowercase();
-            SIGNS.iter().any(|sign| lowercase.contains(sign))
-                || line
-                    .split(|each: char| !each.is_alphanumeric() && each != '_')
-                    .any(is_withheld)
-        })
+        .filter(|line| !line.contains("RUST_BACKTRACE"))
+        .map(str::to_lowercase)
+        .any(|line| SIGNS.iter().any(|sign| line.contains(sign)))
 }
 
 /// Returns `true` if `argument` names a file in the current directory, but was not made absolute.
@@ -144,8 +143,9 @@ mod tests {
         for (stderr, expected) in [
             ("", true),
             ("ModuleNotFoundError: No module named 'redis'", true),
-            ("CARGO_PKG_NAME is required", true),
+            ("File \"<frozen os>\", line 679\nKeyError: 'TOKEN'", true),
             ("NameError: name 'MAX_SIZE' is not defined", false),
+            ("KeyError: 'node_id'", false),
             ("SyntaxError: invalid syntax", false),
             (panic, false),
         ] {
