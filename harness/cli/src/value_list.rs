@@ -16,16 +16,19 @@ pub(crate) fn split(key: Key, text: &str) -> Result<Vec<String>, String> {
         character == ',' && depth == 0
     };
     let values: Vec<&str> = text.split(is_separator).map(str::trim).collect();
+    if let [only] = values[..] {
+        return Ok(vec![only.to_owned()]);
+    }
 
-    for value in values.iter().filter(|_| values.len() > 1) {
+    for value in &values {
         let expected = match key {
             Key::Latency if value.parse::<f64>().is_ok() => {
                 "each latency needs a unit, as in 10ms,1.5s"
             }
             Key::Loss if !value.ends_with('%') => "each loss needs a `%`, as in 0%,0.5%",
-            _ if value.is_empty() => "no value may be empty",
-            _ if matches!(value.as_bytes(), [b'0'] | [b'0', b'0'..=b'9', ..]) => {
-                "no whole number may start with 0; write 0.5 or 1000"
+            _ if *value == "0" => "no value may be 0; write one half as 0.5",
+            _ if matches!(value.as_bytes(), [b'0', b'0'..=b'9', ..]) => {
+                "no number may start with 0; write one thousand as 1000"
             }
             _ => continue,
         };

@@ -107,8 +107,8 @@ fn mistakes_are_reported_before_running() {
     for (options, expected) in [
         ("--latency 1,5s", "each latency needs a unit"),
         ("--loss 0,5%", "each loss needs a `%`"),
-        ("--node-count 1,000", "no whole number may start with 0"),
-        ("--rate 0,5", "write 0.5"),
+        ("--node-count 1,000", "no number may start with 0"),
+        ("--rate 0,5", "write one half as 0.5"),
         ("--node-count 3,3", "`3` is listed twice"),
         ("--topology grid,gird", "gird"),
         ("--rate 10,", "--rate"),
