@@ -15,8 +15,7 @@ use super::contender::{Contender, ContenderOutcome};
 use super::display::format_counts;
 use super::latency::{MAX, MEDIAN};
 use super::{
-    Confirmation, Latency, Ranking, RankingKind, RankingMetric, Tolerance, describe_network,
-    registry_entry,
+    Latency, Ranking, RankingKind, RankingMetric, Tolerance, describe_network, registry_entry,
 };
 use crate::suite::Counts;
 use crate::suite::scorecard::{format_limit, label};
@@ -41,6 +40,8 @@ const FIRST_CHOICE: &str = "flood-retry";
 /// The answer of a comparison.
 #[derive(Default)]
 pub(super) struct Conclusion {
+    /// The title of the page, if the first sentence is about only one of several networks.
+    pub title: Option<String>,
     /// A few lines, of one or two sentences each.
     pub sentences: Vec<String>,
     /// How to get more runs, if the answer needs them.
@@ -67,34 +68,34 @@ impl Ranking<'_> {
                 choice,
                 has_ties: false,
             };
-            let recommendations = match self.kind {
-                RankingKind::Survey => writer.recommend(),
-                RankingKind::Comparison => None,
-            };
-            let own = recommendations.unwrap_or_else(|| writer.compare());
-            has_ties |= writer.has_ties;
-
-            // One of several networks gets only a line with its answer.
             let network = describe_network(&choice.nodes[0].test.network);
-            match self.chosen(choice) {
-                _ if network.is_empty() => sentences = own,
-                Some(node) => sentences.push(format!(
-                    "{network}: The choice is {}.",
-                    writer.names(&[node])
-                )),
-                None => {
-                    // The second sentence names the candidate that could not be confirmed.
-                    let count = if choice.candidate.is_some() { 2 } else { 1 };
-                    sentences.push(format!("{network}: {}", own.iter().take(count).join(" ")));
-                }
+            if network.is_empty() {
+                sentences = writer.describe();
+            } else {
+                sentences.push(format!("{network}: {}", writer.summarize()));
             }
+            has_ties |= writer.has_ties;
         }
 
-        let names = choices
-            .iter()
-            .map(|choice| Some(self.chosen(choice)?.test.contender_name()));
-        if let (Ok(Some(name)), 2..) = ({ names }.all_equal_value(), choices.len()) {
-            sentences = vec![format!("The choice is {name} on every network.")];
+        let mut title = None;
+        if choices.len() > 1 {
+            let winners: Vec<&str> = choices
+                .iter()
+                .filter_map(|choice| self.chosen(choice))
+                .map(|node| node.test.contender_name())
+                .collect();
+            let networks = choices.len();
+
+            if winners.is_empty() {
+                title = Some(format!("Results on {networks} networks"));
+            } else if winners.len() == networks && winners.iter().all_equal() {
+                sentences = vec![format!("The choice is {} on every network.", winners[0])];
+            } else {
+                let decided = winners.len();
+                title = Some(format!(
+                    "There is a choice for {decided} of {networks} networks."
+                ));
+            }
         }
 
         let more = format!(
@@ -109,11 +110,15 @@ impl Ranking<'_> {
             .iter()
             .any(|each| each.has_given_up() && !each.eligible.is_empty())
         {
-            Some("leave out the settings that failed later to have the others tried".to_owned())
+            Some("to try the others, repeat the command without those that failed later".to_owned())
         } else {
             has_ties.then(|| format!("{more} to tell the contenders apart"))
         };
-        Conclusion { sentences, advice }
+        Conclusion {
+            title,
+            sentences,
+            advice,
+        }
     }
 }
 
@@ -130,11 +135,36 @@ impl Writer<'_> {
         self.ranking.names(nodes, MAX_NAMED)
     }
 
-    /// Returns the sentences about a comparison of chosen contenders.
-    fn compare(&mut self) -> Vec<String> {
+    /// Returns `true` if there is a contender to name. After the confirmations have been given up, the
+    /// best of the rest is unconfirmed, so it is not named.
+    fn has_best(&self) -> bool {
+        !self.choice.has_given_up() && !self.choice.eligible.is_empty()
+    }
+
+    /// Returns the answer for one of several networks, without what the choice achieved.
+    fn summarize(&mut self) -> String {
+        if let Some(node) = self.ranking.chosen(self.choice) {
+            return format!("The choice is {}.", self.names(&[node]));
+        }
+        if let Some(first) = self.recommend().and_then(|all| all.into_iter().next()) {
+            return first;
+        }
+
         let mut sentences = Vec::from_iter(self.explain_no_winner());
-        // The best of the rest has not been confirmed, so do not name it.
-        if self.choice.has_given_up() || self.choice.eligible.is_empty() {
+        if self.has_best() {
+            sentences.extend(self.choose().into_iter().next());
+        }
+        sentences.join(" ")
+    }
+
+    /// Returns the sentences about a comparison on a single network.
+    fn describe(&mut self) -> Vec<String> {
+        if let Some(recommendations) = self.recommend() {
+            return recommendations;
+        }
+
+        let mut sentences = Vec::from_iter(self.explain_no_winner());
+        if !self.has_best() {
             return sentences;
         }
 
@@ -150,7 +180,7 @@ impl Writer<'_> {
         sentences
     }
 
-    /// Returns the choice among the eligible contenders, and what it achieved.
+    /// Returns a sentence with the choice among the eligible contenders, and then what it achieved.
     fn choose(&mut self) -> Vec<String> {
         let ranking = self.ranking;
         let Choice {
@@ -425,9 +455,13 @@ impl Writer<'_> {
         ))
     }
 
-    /// Recommends the [`FIRST_CHOICE`], and the strategies that improve on it. Returns `None` if the
-    /// first choice has not passed.
+    /// Recommends the [`FIRST_CHOICE`], and the strategies that improve on it. Returns `None` unless
+    /// this is a survey in which the first choice has passed.
     fn recommend(&mut self) -> Option<Vec<String>> {
+        if self.ranking.kind != RankingKind::Survey {
+            return None;
+        }
+
         let mut candidates = Vec::from_iter(self.choice.nodes);
         candidates.retain(|node| {
             node.outcome == ContenderOutcome::Passed
@@ -503,13 +537,13 @@ fn format_figure(node: &Contender, metric: RankingMetric) -> Option<String> {
 /// it rests on, as the predicate of a sentence.
 fn describe_reach(nodes: &[&Contender]) -> String {
     let counts = nodes.iter().map(|node| {
-        let fresh = node.confirmation.iter().filter(|_| node.is_winner());
-        Counts::from_runs(
-            node.runs
-                .iter()
-                .chain(fresh.flat_map(Confirmation::fresh_runs)),
-        )
-        .completed()
+        let compared = Counts::from_runs(node.runs).completed();
+        match &node.confirmation {
+            Some(confirmation) if node.is_winner() => {
+                compared + confirmation.fresh_runs().count() as u64
+            }
+            _ => compared,
+        }
     });
     let runs = format_counts(counts, "run", "runs");
     let shares: Option<Vec<f64>> = nodes.iter().map(|node| node.reached_all()).collect();

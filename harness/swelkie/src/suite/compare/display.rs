@@ -89,15 +89,8 @@ impl Ranking<'_> {
                 .map(|command| Fact::command("repeat", command)),
         );
 
-        // The first line is the title, which must not be the answer for only one of the networks.
         let mut headline = self.caveats();
-        if let (count @ 2.., 2..) = (self.networks().count(), conclusion.sentences.len()) {
-            let chosen = self.choices().filter(|each| self.chosen(each).is_some());
-            headline.push(match chosen.count() {
-                0 => format!("Results on {count} networks"),
-                chosen => format!("There is a choice for {chosen} of {count} networks."),
-            });
-        }
+        headline.extend(conclusion.title);
         headline.extend(conclusion.sentences);
 
         let charts = self.charts();
@@ -176,7 +169,11 @@ impl Ranking<'_> {
             }
         }
 
-        for confirmation in self.confirmations().filter(|_| medium == Medium::Page) {
+        if medium == Medium::Terminal {
+            return sections;
+        }
+
+        for confirmation in self.confirmations() {
             let link = confirmation.failure().and_then(RunResult::link);
             sections.extend(confirmation.describe_failure().map(|title| Section {
                 label: Cell::marked("Failed later", Mark::Failed).linked(link),
