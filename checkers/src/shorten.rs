@@ -67,8 +67,9 @@ fn select(elements: &[&str], cited: &BTreeSet<&str>) -> BTreeSet<usize> {
         .iter()
         .map(|element| words(element).filter(|word| cited.contains(word)).collect())
         .collect();
-    let numbers = elements.iter().zip(0..);
-    let numbers: BTreeMap<i64, usize> = numbers
+    let numbers: BTreeMap<i64, usize> = elements
+        .iter()
+        .zip(0..)
         .filter_map(|(element, index)| Some((element.parse().ok()?, index)))
         .collect();
 

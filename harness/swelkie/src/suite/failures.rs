@@ -65,7 +65,9 @@ pub(super) fn failure_section<'a>(
             format!("{}: {}", run.name(), run.description()),
         ));
     }
-    facts.extend(failure_rate(test).filter(|_| store.is_some()));
+    if store.is_some() {
+        facts.extend(failure_rate(test));
+    }
     section.blocks.extend([Block::Facts(facts), evidence(run)]);
     section
         .blocks
@@ -88,7 +90,11 @@ pub(super) fn failure_section<'a>(
 /// Returns the section of a test whose runs have passed, if their mean has missed a limit that refers
 /// to the baseline.
 pub(super) fn mean_section<'a>(test: &TestResults<'a>) -> Option<Section<'a>> {
-    let changes = test.changes.as_ref().filter(|_| test.has_failed())?;
+    if !test.has_failed() {
+        return None;
+    }
+
+    let changes = test.changes.as_ref()?;
     let mut blocks = vec![Block::Text(describe_limits(changes).join(" "))];
     for run in test.worst_runs() {
         blocks.push(Block::Facts(worst_run(test, run)));

@@ -29,18 +29,24 @@ pub(super) fn badge(results: &Results) -> Badge {
 
 /// Returns the reason for the [`badge`], such as `1 of 3 tests failed: partitions`.
 pub(super) fn headline(results: &Results) -> String {
-    let tests = || results.tests.iter();
-    let failed: Vec<&TestResults> = tests().filter(|test| test.mark() == Mark::Failed).collect();
+    let tests = &results.tests;
+    let failed: Vec<&TestResults> = tests
+        .iter()
+        .filter(|test| test.mark() == Mark::Failed)
+        .collect();
     if !failed.is_empty() {
         return name_tests(results, &failed, Mark::Failed);
     }
-    let undecided: Vec<&TestResults> = tests().filter(|test| test.has_failed()).collect();
+    let undecided: Vec<&TestResults> = tests.iter().filter(|test| test.has_failed()).collect();
     if !undecided.is_empty() {
         return name_tests(results, &undecided, Mark::Undecided);
     }
 
     // An undecided limit also skips the tests that need its test, so it is the reason to give.
-    for test in tests().filter(|test| test.runs.iter().all(RunResult::passed)) {
+    for test in tests
+        .iter()
+        .filter(|test| test.runs.iter().all(RunResult::passed))
+    {
         let reason = match test.gap() {
             Some(_) => Some("the runs tested too little".to_owned()),
             None => test.changes.as_ref().and_then(baseline::undecided_headline),
@@ -130,7 +136,10 @@ fn decisive_limits(test: &TestResults, mark: Mark) -> Vec<String> {
     let tracked = tracked_metrics(&test.test.spec);
     let runs = test.runs.iter().filter(|run| run.mark() == mark);
     let mut labels = runs.map(|run| {
-        let summary = run.summary().filter(|_| run.has_only_limits_against_it())?;
+        if !run.has_only_limits_against_it() {
+            return None;
+        }
+        let summary = run.summary()?;
         let decisive = tracked.iter().filter(|metric| {
             let judged = metric.limit.zip(summary.metrics.get(&metric.name));
             judged.is_some_and(|(limit, value)| limit.judge(value) == summary.validity)

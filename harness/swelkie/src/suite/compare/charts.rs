@@ -193,7 +193,7 @@ impl Ranking<'_> {
                 limit: Some((format!("limit {}", format_limit(limit)), height)),
             });
         }
-        if let Some(choice) = self.choices().next().filter(|_| !has_time) {
+        if !has_time && let Some(choice) = self.choices().next() {
             let metric = choice.second_metric;
             let (title, unit) = if metric.is_latency() {
                 ("Latency", " in ms")

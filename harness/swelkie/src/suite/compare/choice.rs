@@ -188,21 +188,22 @@ impl<'a> Ranking<'a> {
 
     /// Returns the one valid contender that the runs show to be the best of `choice`, if there is one.
     pub(super) fn chosen<'r>(&self, choice: &Choice<'r, 'a>) -> Option<&'r Contender<'a>> {
-        let best = *choice
-            .eligible
-            .first()
-            .filter(|_| self.kind == RankingKind::Comparison)?;
-        let mut rivals = choice.eligible[1..].iter();
+        if self.kind == RankingKind::Survey {
+            return None;
+        }
+
+        let (&best, rivals) = choice.eligible.split_first()?;
         let chosen = if self.confirms_winner {
             choice.candidate.filter(|node| node.is_winner())
         } else if choice.is_open() || self.contenders.len() < self.results.suite.len() {
             // A rival without a verdict, or in another shard, may yet be better.
             None
-        } else if self.has_limits() && rivals.len() > 0 {
+        } else if self.has_limits() && !rivals.is_empty() {
             let leaders = leaders(&choice.eligible, self.cost_metric());
             leaders.into_iter().exactly_one().ok()
         } else {
             rivals
+                .iter()
                 .all(|rival| beats(best, rival, choice.second_metric))
                 .then_some(best)
         };

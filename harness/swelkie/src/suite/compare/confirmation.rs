@@ -38,7 +38,10 @@ impl Confirmation {
 
     /// Describes the refused values that count as lost, as they do in the comparison itself.
     pub(super) fn describe_refusals(&self, run: &RunResult) -> Option<String> {
-        run.describe_refusals().filter(|_| self.has_fresh_seed(run))
+        if !self.has_fresh_seed(run) {
+            return None;
+        }
+        run.describe_refusals()
     }
 
     /// Returns the other test of the suite that has failed, if any.

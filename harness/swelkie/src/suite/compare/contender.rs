@@ -295,7 +295,10 @@ impl RunResult {
     /// Returns a phrase such as `refused 3 values`, if the run has passed although it lost values in
     /// that way.
     pub(super) fn describe_refusals(&self) -> Option<String> {
-        let refused = refused_values(self.report().filter(|_| self.passed())?);
+        if !self.passed() {
+            return None;
+        }
+        let refused = refused_values(self.report()?);
         (refused > 0).then(|| format!("refused {}", counted(refused, "value", "values")))
     }
 }
