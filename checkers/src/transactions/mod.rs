@@ -390,7 +390,7 @@ fn summary(
             implied.retain(|model| violated.contains(model) && !weakest.contains(model));
             let mut text = format!("the history violates {}", list_names(&weakest));
             if !implied.is_empty() {
-                text += &format!(", and therefore {}", list_names(&implied));
+                text += &format!(", so it also violates {}", list_names(&implied));
             }
             Some(text)
         }

@@ -1032,3 +1032,23 @@ fn initial_value_precedes_every_session() {
     // The explanation must not claim that the history is sequentially consistent.
     insta::assert_snapshot!(verdict.anomalies[0].text);
 }
+
+#[test]
+fn violated_model_implies_nothing_about_weaker_ones() {
+    let project = Project::new();
+    // The read sees half of a transaction, which violates read-atomic too.
+    project.write(
+        "history.jsonl",
+        r#"{"process":0,"type":"invoke","f":"txn","value":[["append",1,1],["append",2,1]]}
+{"process":0,"type":"ok","f":"txn","value":[["append",1,1],["append",2,1]]}
+{"process":1,"type":"invoke","f":"txn","value":[["r",1,null],["r",2,null]]}
+{"process":1,"type":"ok","f":"txn","value":[["r",1,[1]],["r",2,[]]]}
+"#,
+    );
+    let run = project
+        .run("check -w txn-list-append --consistency-models snapshot-isolation history.jsonl");
+
+    let (headline, _) = run.stdout.split_once("\n\n").unwrap();
+    let expected = "violates parallel-snapshot-isolation, so it also violates snapshot-isolation";
+    assert!(headline.replace("\n  ", " ").ends_with(expected), "{run}");
+}
