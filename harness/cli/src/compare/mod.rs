@@ -262,6 +262,7 @@ fn run_and_report(
     let mut ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
     ranking.command = Some(comparison.command(harness));
     ranking.confirms_winner |= arguments.suite.is_some() && !arguments.all;
+    ranking.is_shard = flags.shard.is_some();
     comparison.confirm(&mut ranking, &mut runner, flags);
 
     // The table is printed even if the file cannot be written.

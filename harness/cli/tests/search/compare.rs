@@ -367,6 +367,30 @@ fn saving_that_comes_from_a_few_refusals_names_no_winner() {
 }
 
 #[test]
+fn shard_leaves_the_answer_to_the_merge() {
+    let project = Project::new();
+    let line = "compare --builtin flood --builtin flood-retry --node-count 3 --time-limit 1 \
+                --test-count 4 --seed 1";
+    let shard = project.run(&format!("{line} --shard 1/2"));
+    assert!(
+        shard.stdout.starts_with("This is only one shard"),
+        "{shard}"
+    );
+    for partial in [shard, project.run("merge")] {
+        for claim in ["The choice is", "winner"] {
+            assert!(!partial.stdout.contains(claim), "{partial}");
+        }
+    }
+
+    project.run(&format!("{line} --shard 2/2"));
+    let merged = project.run("merge");
+    assert!(
+        merged.stdout.contains("flood sent the fewest"),
+        "{merged}"
+    );
+}
+
+#[test]
 fn cheapest_contender_within_the_limits_wins() {
     let project = Project::new();
     let run = |limit: &str| {
@@ -863,18 +887,6 @@ fn setting_that_refuses_a_value_fails_its_confirmation() {
     ));
     assert_eq!(run.status, 1, "{run}");
     assert!(run.stdout.contains(": refused 1 value"), "{run}");
-}
-
-#[test]
-fn shard_names_no_winner_whose_rival_is_in_another_shard() {
-    let run = Project::new().run(&format!(
-        "compare {SHORT} --builtin flood-retry --builtin flood --shard 1/2 --assert ops.ok>0"
-    ));
-    assert!(
-        run.stdout.contains("flood-retry reached all nodes"),
-        "{run}"
-    );
-    assert!(!run.stdout.contains("winner"), "{run}");
 }
 
 #[test]

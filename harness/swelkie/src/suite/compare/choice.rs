@@ -188,15 +188,16 @@ impl<'a> Ranking<'a> {
 
     /// Returns the one valid contender that the runs show to be the best of `choice`, if there is one.
     pub(super) fn chosen<'r>(&self, choice: &Choice<'r, 'a>) -> Option<&'r Contender<'a>> {
-        if self.kind == RankingKind::Survey {
+        // Another shard, or a run that is missing, may yet change the order.
+        if self.kind == RankingKind::Survey || self.is_shard || !self.is_complete() {
             return None;
         }
 
         let (&best, rivals) = choice.eligible.split_first()?;
         let chosen = if self.confirms_winner {
             choice.candidate.filter(|node| node.is_winner())
-        } else if choice.is_open() || self.contenders.len() < self.results.suite.len() {
-            // A rival without a verdict, or in another shard, may yet be better.
+        } else if choice.is_open() {
+            // A rival without a verdict may yet be better.
             None
         } else if self.has_limits() && !rivals.is_empty() {
             let leaders = leaders(&choice.eligible, self.cost_metric());

@@ -37,6 +37,10 @@ const MORE_RUNS: u64 = 4;
 /// one. It applies to a survey, which is the comparison of all strategies that `--all` asks for.
 const FIRST_CHOICE: &str = "flood-retry";
 
+/// The sentence that a shard prints instead of an answer.
+const SHARD: &str =
+    "This is only one shard of the comparison. To get the answer, run `swelkie merge`.";
+
 /// The answer of a comparison.
 #[derive(Default)]
 pub(super) struct Conclusion {
@@ -51,6 +55,13 @@ pub(super) struct Conclusion {
 impl Ranking<'_> {
     /// Returns the summary of the table. It is empty if no run was completed.
     pub(super) fn conclusion(&self) -> Conclusion {
+        if self.is_shard {
+            return Conclusion {
+                sentences: vec![SHARD.to_owned()],
+                ..Conclusion::default()
+            };
+        }
+
         let counts = self
             .contenders
             .iter()

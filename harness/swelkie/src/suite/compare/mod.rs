@@ -124,6 +124,8 @@ pub struct Ranking<'a> {
     pub command: Option<String>,
     /// `true` if a single winner must be confirmed before it is recommended, as in a sweep.
     pub confirms_winner: bool,
+    /// `true` if the runs are only those of one shard, which cannot give the answer.
+    pub is_shard: bool,
     /// The contenders, in the same order.
     contenders: Vec<Contender<'a>>,
     metric: RankingMetric,
@@ -159,6 +161,7 @@ impl<'a> Ranking<'a> {
             results,
             command: None,
             confirms_winner: is_varied,
+            is_shard: false,
             contenders,
             metric,
             kind,
