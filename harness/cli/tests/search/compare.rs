@@ -143,10 +143,10 @@ fn long_comparison_has_a_short_answer_that_begins_with_the_choice() {
     assert_eq!(answer.lines().count(), 2, "{out}");
     assert_eq!(out.matches("  lost values  ").count(), 5, "{out}");
     assert!(
-        answer
-            .starts_with("Of the most reliable contenders, hub (ignores topology) sent the fewest"),
+        answer.starts_with("The choice is hub (ignores topology).\n"),
         "{out}"
     );
+    assert_eq!(out.matches("  beaten  ").count(), 1, "{out}");
 }
 
 /// Returns the answer of a comparison on a complete graph of 5 nodes, and the number of rings in each chart.
@@ -191,10 +191,7 @@ fn less_reliable_contender_beats_nobody_in_the_text_or_in_the_charts() {
     let (answer, rings) = answer_and_rings(
         "--builtin flood --builtin flood-retry --builtin sample:probability=0.3 --rate 30",
     );
-    assert!(
-        answer.contains("Of the most reliable contenders, flood sent the fewest messages"),
-        "{answer}"
-    );
+    assert!(answer.starts_with("The choice is flood."), "{answer}");
     assert!(
         answer.contains(" per value), but lost more values (")
             && answer.ends_with("% reached all nodes)."),
@@ -337,7 +334,7 @@ fn store_that_refuses_requests_or_serves_few_does_not_win() {
         ));
 
         assert!(
-            comparison.stdout.starts_with("The choice is good,"),
+            comparison.stdout.starts_with("The choice is good."),
             "{comparison}"
         );
         assert!(
@@ -363,7 +360,21 @@ fn saving_that_comes_from_a_few_refusals_names_no_winner() {
          --node-count 2 --latency 5 --time-limit 5 --rate 60 --seed 1 --no-store",
     );
     assert_eq!(comparison.status, 0, "{comparison}");
-    assert!(!comparison.stdout.contains("fewest"), "{comparison}");
+    for claim in ["fewest", "The choice is"] {
+        assert!(!comparison.stdout.contains(claim), "{comparison}");
+    }
+}
+
+#[test]
+fn contender_that_may_only_have_been_lucky_is_not_the_choice() {
+    // The cheaper contender loses 3% of the values, which is too few to be less reliable.
+    let line = "compare --builtin sample:fanout=3 --builtin flood --topology total --node-count 6 \
+                --time-limit 1 --rate 40 --seed 3 --no-store";
+    for limit in ["", "--assert net.servers.msgs-per-op<100"] {
+        let run = Project::new().run(&format!("{line} {limit}"));
+        assert!(run.stdout.starts_with("flood reached all nodes"), "{run}");
+        assert!(run.stdout.contains("but lost more values (97"), "{run}");
+    }
 }
 
 #[test]
@@ -385,7 +396,7 @@ fn shard_leaves_the_answer_to_the_merge() {
     project.run(&format!("{line} --shard 2/2"));
     let merged = project.run("merge");
     assert!(
-        merged.stdout.contains("flood sent the fewest"),
+        merged.stdout.starts_with("The choice is flood."),
         "{merged}"
     );
 }
@@ -892,23 +903,23 @@ fn setting_that_refuses_a_value_fails_its_confirmation() {
 #[test]
 fn contender_is_not_the_choice_if_it_loses_values_or_its_rival_has_no_verdict() {
     let project = Project::new();
-    for options in [
-        "--builtin broken-skips-n0 --builtin broken-invents-value",
+    for (options, reason) in [
+        (
+            "--builtin broken-skips-n0 --builtin broken-invents-value",
+            "the best of them lost values",
+        ),
         // Only the reads time the values, which leaves the limit undecided for the slower one.
-        "--builtin flood --builtin hub:down=300ms --no-messages --topology total \
+        (
+            "--builtin flood --builtin hub:down=300ms --no-messages --topology total \
          --node-count 3 --rate 200 --assert broadcast.propagation.time-to-all.median<340ms",
+            "not all have a verdict",
+        ),
     ] {
         let run = project.run(&format!(
             "compare --time-limit 1 --seed 1 {options} --no-store"
         ));
         assert_ne!(run.status, 0, "{run}");
-        assert!(
-            run.stdout
-                .lines()
-                .next()
-                .unwrap()
-                .contains(" reached all nodes"),
-            "{run}"
-        );
+        let expected = format!("No contender is recommended, because {reason}.");
+        assert!(run.stdout.starts_with(&expected), "{run}");
     }
 }

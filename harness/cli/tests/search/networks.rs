@@ -54,6 +54,25 @@ fn network_without_a_choice_gives_its_reason_and_fails_the_sweep() {
 }
 
 #[test]
+fn network_on_which_values_are_lost_says_so() {
+    let run = Project::new().run(
+        "compare --builtin hub --vary down=50ms,200ms --node-count 5 --loss 20%,30% --time-limit 2 \
+         --recovery 2 --rate 20 --seed 1 --no-store",
+    );
+    let expected = "loss 20%: No setting is recommended, because the best of them lost values.";
+    assert!(run.stdout.starts_with(expected), "{run}");
+    assert!(!run.stdout.contains("  unbeaten  "), "{run}");
+}
+
+#[test]
+fn only_contender_is_no_choice() {
+    let run =
+        Project::new().run("compare --builtin flood --node-count 3,5 --time-limit 1 --no-store");
+    let expected = "node-count 3: flood reached all nodes with every value";
+    assert!(run.stdout.starts_with(expected), "{run}");
+}
+
+#[test]
 fn contender_that_wins_everywhere_is_named_once() {
     let run = Project::new().run(&format!("{PAIR} --node-count 3,5 --no-store"));
     let expected = "The choice is flood on every network.\n\n";

@@ -371,6 +371,28 @@ fn three_failures_leave_no_winner() {
 }
 
 #[test]
+fn lossy_setting_does_not_take_the_place_of_one_that_failed_later() {
+    // The second setting loses too few values to be less reliable than the first.
+    let project = with_test("loss = '100%'\nrecovery = '1s'");
+    let suite = project.read("ci.toml");
+    project.write(
+        "ci.toml",
+        &suite.replace("broadcast.stable-latency.max < 600ms", "ops.ok > 0"),
+    );
+    let comparison = project.run(
+        "compare ci.toml --builtin sample --vary fanout=5,3 --node-count 6 --rate 20 --seed 4 --no-store",
+    );
+    assert!(
+        comparison.stdout.contains("  lost values  "),
+        "{comparison}"
+    );
+    assert_eq!(
+        answer(&comparison),
+        ["No setting is recommended, because the best one failed in further runs."]
+    );
+}
+
+#[test]
 fn unconfirmed_setting_is_not_recommended() {
     let project = with_test("");
     for shard in 1..=2 {

@@ -3,8 +3,6 @@
 
 use std::cmp::Ordering;
 
-use itertools::Itertools as _;
-
 use super::contender::{Contender, ContenderOutcome};
 use super::{Ranking, RankingKind, RankingMetric};
 use crate::suite::judge::{MIN_CHANGE, Sample};
@@ -192,23 +190,33 @@ impl<'a> Ranking<'a> {
         if self.kind == RankingKind::Survey || self.is_shard || !self.is_complete() {
             return None;
         }
+        if self.confirms_winner {
+            return choice.candidate.filter(|node| node.is_winner());
+        }
+        if choice.is_open() || choice.nodes.len() == 1 {
+            return None;
+        }
 
-        let (&best, rivals) = choice.eligible.split_first()?;
-        let chosen = if self.confirms_winner {
-            choice.candidate.filter(|node| node.is_winner())
-        } else if choice.is_open() {
-            // A rival without a verdict may yet be better.
-            None
-        } else if self.has_limits() && !rivals.is_empty() {
-            let leaders = leaders(&choice.eligible, self.cost_metric());
-            leaders.into_iter().exactly_one().ok()
+        // A rival that has lost too few values to be less reliable may only have been unlucky. It
+        // cannot win, but the choice must beat it too.
+        let mut rivals = choice.reliable.clone();
+        rivals.retain(|node| node.meets_limits);
+
+        let mut eligible = choice.eligible.iter().copied();
+        let best = eligible.find(|node| {
+            let mut others = rivals.iter().filter(|rival| !rival.is_among(&[node]));
+            others.all(|rival| self.beats(node, rival, choice))
+        });
+        best.filter(|node| node.outcome == ContenderOutcome::Passed)
+    }
+
+    /// Returns `true` if `first` is preferable to `second`. Within limits, only the cost matters.
+    pub(super) fn beats(&self, first: &Contender, second: &Contender, choice: &Choice) -> bool {
+        if self.has_limits() {
+            first.is_better(second, self.cost_metric())
         } else {
-            rivals
-                .iter()
-                .all(|rival| beats(best, rival, choice.second_metric))
-                .then_some(best)
-        };
-        chosen.filter(|node| node.outcome == ContenderOutcome::Passed)
+            beats(first, second, choice.second_metric)
+        }
     }
 
     fn choice<'r>(&self, nodes: &'r [Contender<'a>]) -> Choice<'r, 'a> {
@@ -222,7 +230,7 @@ impl<'a> Ranking<'a> {
         // loses values, even if it loses too few to be less reliable.
         let mut valid = eligible.clone();
         valid.retain(|node| node.outcome == ContenderOutcome::Passed);
-        if (self.has_limits() || self.is_varied) && !valid.is_empty() {
+        if !valid.is_empty() {
             eligible = valid;
         }
 

@@ -53,6 +53,12 @@ pub(super) struct Conclusion {
 }
 
 impl Ranking<'_> {
+    /// Returns `true` for a sweep with limits. Its confirmation takes the place of more runs, so it
+    /// neither asks for those nor mentions ties.
+    fn is_tuning(&self) -> bool {
+        self.is_varied && self.has_limits()
+    }
+
     /// Returns the summary of the table. It is empty if no run was completed.
     pub(super) fn conclusion(&self) -> Conclusion {
         if self.is_shard {
@@ -113,9 +119,7 @@ impl Ranking<'_> {
             "pass --stress-count {}",
             SUGGESTED_RUNS.max(runs * MORE_RUNS)
         );
-        // In a sweep with limits, the confirmation takes the place of more runs.
-        let is_tuning = self.is_varied && self.has_limits();
-        let advice = if runs == 1 && choices[0].nodes.len() > 1 && !is_tuning {
+        let advice = if runs == 1 && choices[0].nodes.len() > 1 && !self.is_tuning() {
             Some(format!("{more} to see how much the results vary"))
         } else if choices
             .iter()
@@ -146,10 +150,17 @@ impl Writer<'_> {
         self.ranking.names(nodes, MAX_NAMED)
     }
 
-    /// Returns `true` if there is a contender to name. After the confirmations have been given up, the
-    /// best of the rest is unconfirmed, so it is not named.
+    /// Returns `true` if there is a contender to name. Once a better one has failed its confirmation,
+    /// the best of the rest is named only if it could still be confirmed.
     fn has_best(&self) -> bool {
-        !self.choice.has_given_up() && !self.choice.eligible.is_empty()
+        let is_ruled_out = self.choice.rejected_count() > 0 && self.has_lost_values();
+        !self.choice.has_given_up() && !self.choice.eligible.is_empty() && !is_ruled_out
+    }
+
+    /// Returns `true` if the eligible contenders have lost values. Either all of them have, or none.
+    fn has_lost_values(&self) -> bool {
+        let best = self.choice.eligible.first();
+        best.is_some_and(|node| node.outcome == ContenderOutcome::LostValues)
     }
 
     /// Returns the answer for one of several networks, without what the choice achieved.
@@ -192,65 +203,65 @@ impl Writer<'_> {
     }
 
     /// Returns a sentence with the choice among the eligible contenders, and then what it achieved.
+    /// If there is no single choice, the sentence says in which respect each of them is the best.
     fn choose(&mut self) -> Vec<String> {
-        let ranking = self.ranking;
         let Choice {
-            eligible, unbeaten, ..
+            nodes,
+            eligible,
+            unbeaten,
+            ..
         } = self.choice;
-        // A winner has shown that it passes, but its few runs in the comparison cannot show that it
-        // is the cheapest.
-        if let Some(winner) = self.choice.candidate.filter(|node| node.is_winner())
-            && let Some(confirmation) = &winner.confirmation
-        {
-            let name = self.names(&[winner]);
-            return vec![
-                format!(
-                    "The choice is {name}, which {}.",
-                    confirmation.describe_pass(winner)
-                ),
-                self.describe_achievement("It", winner),
-            ];
+
+        if let Some(node) = self.ranking.chosen(self.choice) {
+            let mut answer = format!("The choice is {}", self.names(&[node]));
+            // A winner has shown that it passes, but its few runs in the comparison cannot show that
+            // it is the cheapest.
+            if let Some(confirmation) = &node.confirmation {
+                answer += &format!(", which {}", confirmation.describe_pass(node));
+            }
+            return vec![answer + ".", self.describe_achievement("It", node)];
         }
 
         let names = self.names(eligible);
-        let has_others = eligible.len() < self.choice.nodes.len();
-        match eligible[..] {
-            // Do not recommend a contender that loses values, or whose rivals may yet be better.
-            [only] if !has_others || ranking.chosen(self.choice).is_none() => {
-                vec![self.describe_achievement(&names, only)]
-            }
-            // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
-            _ if eligible.iter().all(|node| node.reached_all() == Some(0.0)) => {
-                vec![format!("{names} {}.", describe_reach(eligible))]
-            }
-            [only] => vec![
-                format!("The choice is {names}, because the others are ruled out."),
-                self.describe_achievement("It", only),
-            ],
-            _ if ranking.has_limits() => self.name_cheapest(),
-            _ if !unbeaten.is_empty() => self.name_unbeaten(),
-            _ => {
-                let (among, subject) = match eligible.len() {
-                    _ if has_others => ("Of the most reliable contenders, ", names),
-                    2 => ("", "Both contenders".to_owned()),
-                    count => ("", format!("All {count} contenders")),
-                };
-                let mut sentences = Vec::from_iter(self.name_leaders(eligible, among));
-                sentences.push(format!("{subject} {}.", describe_reach(eligible)));
-                sentences
-            }
+        let reach = describe_reach(eligible);
+        if let [only] = eligible[..] {
+            return vec![self.describe_achievement(&names, only)];
         }
+        // Name no leader if no value reached all nodes. Being the cheapest means nothing then.
+        if eligible.iter().all(|node| node.reached_all() == Some(0.0)) {
+            return vec![format!("{names} {reach}.")];
+        }
+        if !unbeaten.is_empty() {
+            return self.name_unbeaten();
+        }
+
+        let (among, subject) = match eligible.len() {
+            _ if self.ranking.has_limits() => (
+                format!("Of the {} that met the limits, ", self.contenders()),
+                format!("{names} met the limits, and"),
+            ),
+            count if count < nodes.len() => ("Of the most reliable contenders, ".to_owned(), names),
+            2 => (String::new(), "Both contenders".to_owned()),
+            count => (String::new(), format!("All {count} contenders")),
+        };
+        let mut sentences = Vec::from_iter(self.name_leaders(eligible, &among));
+        sentences.push(format!("{subject} {reach}."));
+        sentences
     }
 
-    /// Says why nothing is recommended, although there was a candidate.
+    /// Says why nothing is recommended, unless the reason is that no contender beats the others.
     fn explain_no_winner(&self) -> Option<String> {
         let ranking = self.ranking;
-        let has_no_rest = self.choice.eligible.is_empty() && self.choice.rejected_count() > 0;
+        let rejected = self.choice.rejected_count();
+        let has_rivals = self.choice.nodes.len() > 1;
         let reason = match self.choice.candidate {
-            _ if self.choice.has_given_up() || has_no_rest => match self.choice.rejected_count() {
+            _ if rejected > 0 && !self.has_best() => match rejected {
                 1 => "the best one failed in further runs".to_owned(),
                 count => format!("the best {count} failed in further runs"),
             },
+            _ if self.has_lost_values() && (ranking.confirms_winner || has_rivals) => {
+                "the best of them lost values".to_owned()
+            }
             None if self.choice.reliable.is_empty() => {
                 let has_failures = self
                     .choice
@@ -270,11 +281,9 @@ impl Writer<'_> {
             None if self.choice.eligible.is_empty() => {
                 return Some(format!("None of the {} met the limits.", self.contenders()));
             }
+            None if self.choice.is_open() => "not all have a verdict".to_owned(),
             None => return None,
             Some(node) if node.is_winner() => return None,
-            Some(node) if node.outcome == ContenderOutcome::LostValues => {
-                "the best one lost values".to_owned()
-            }
             Some(node) if !ranking.is_complete() || node.confirmation.is_some() => {
                 "not all runs have finished".to_owned()
             }
@@ -330,42 +339,15 @@ impl Writer<'_> {
         vec![claim + ".", achievement]
     }
 
-    /// Names the cheapest of the eligible contenders, which have met the limits, and describes it.
-    fn name_cheapest(&mut self) -> Vec<String> {
-        let metric = self.ranking.cost_metric();
-        let leaders = leaders(&self.choice.eligible, metric);
-        let Some((&cheapest, rivals)) = leaders.split_first() else {
-            return vec![format!(
-                "{} met the limits.",
-                self.names(&self.choice.eligible)
-            )];
-        };
-
-        let mut answer = format!(
-            "{} was the cheapest{} of the {} that met the limits",
-            self.names(&[cheapest]),
-            if metric == RankingMetric::Bytes {
-                " in bytes"
-            } else {
-                ""
-            },
-            self.contenders()
-        );
-        if !rivals.is_empty() {
-            self.has_ties = true;
-            answer += &format!(
-                ", but the runs do not tell it apart from {}",
-                self.names(rivals)
-            );
-        }
-        vec![answer + ".", self.describe_achievement("It", cheapest)]
-    }
-
-    /// Says which of `nodes` is the cheapest, and which is the best by the second metric. `among`
-    /// precedes the first name. Returns `None` if neither metric has any leaders.
+    /// Says which of `nodes` is the cheapest and, unless there are limits, which is the best by the
+    /// second metric. `among` precedes the first name. Returns `None` if no metric has any leaders.
     fn name_leaders(&mut self, nodes: &[&Contender], among: &str) -> Option<String> {
+        let mut metrics = if self.ranking.has_limits() {
+            vec![self.ranking.cost_metric()]
+        } else {
+            vec![RankingMetric::Messages, self.choice.second_metric]
+        };
         // The metric that the user sorts by comes first.
-        let mut metrics = [RankingMetric::Messages, self.choice.second_metric];
         metrics.sort_by_key(|&metric| metric != self.ranking.metric);
 
         let mut claims = Vec::new();
@@ -391,6 +373,7 @@ impl Writer<'_> {
                     let figure = format_figure(leader, metric)?;
                     claims.push(format!("{subject} {verb} {noun} ({figure})."));
                 }
+                _ if self.ranking.is_tuning() => {}
                 _ => ties.push((names, noun)),
             }
         }

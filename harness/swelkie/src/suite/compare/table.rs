@@ -248,11 +248,12 @@ impl Ranking<'_> {
 
         let mut rows = Vec::new();
         for choice in self.choices() {
+            let chosen = self.chosen(&choice);
             for node in choice.nodes {
                 let mut row = vec![self.label(node)];
                 row.extend(node.test.network.iter().map(|each| Cell::from(&each.value)));
                 match self.kind {
-                    RankingKind::Comparison => row.push(self.result(node, &choice)),
+                    RankingKind::Comparison => row.push(self.result(node, &choice, chosen)),
                     RankingKind::Survey => row.extend([use_case(node).into(), tolerance(node)]),
                 }
                 for figure in &figures {
@@ -283,17 +284,10 @@ impl Ranking<'_> {
 
     /// Returns the cell that says whether `node` has won, or why it has not. If all cells are empty,
     /// the table has no such column.
-    fn result(&self, node: &Contender, choice: &Choice) -> Cell {
-        let cost = self.cost_metric();
-        let costs_more = || {
-            let best = cheapest(&choice.eligible, cost);
-            self.has_limits() && best.is_some_and(|best| best.is_better(node, cost))
-        };
-        // Without limits or a contender that is ruled out, this would be the only cell of its column.
-        let is_chosen = || {
-            (self.has_limits() || choice.eligible.len() < choice.nodes.len())
-                && node.is_among(self.chosen(choice).as_slice())
-        };
+    fn result(&self, node: &Contender, choice: &Choice, chosen: Option<&Contender>) -> Cell {
+        let best = chosen.or(cheapest(&choice.eligible, self.cost_metric()));
+        let is_beaten = best.is_some_and(|best| self.beats(best, node, choice));
+
         let (text, mark) = match (node.outcome, choice.shortfall(node)) {
             (ContenderOutcome::Unknown, _) => ("UNKNOWN", Mark::Undecided),
             (ContenderOutcome::Failed, _) => ("FAILED", Mark::Failed),
@@ -303,13 +297,14 @@ impl Ranking<'_> {
             (_, Some(Shortfall::LostValues)) => ("lost values", Mark::Missed),
             (_, Some(Shortfall::FewerOperations)) => ("served less", Mark::Missed),
             (_, Some(Shortfall::MissedLimit)) => ("missed limit", Mark::Missed),
-            _ if node.is_winner() || is_chosen() => ("winner", Mark::Winner),
+            _ if node.is_winner() || node.is_among(chosen.as_slice()) => ("winner", Mark::Winner),
+            (ContenderOutcome::LostValues, _) => ("lost values", Mark::Missed),
             // A single unbeaten contender is already plain from the conclusion.
             _ if node.is_among(&choice.unbeaten) && choice.unbeaten.len() > 1 => {
                 ("unbeaten", Mark::Winner)
             }
-            (ContenderOutcome::LostValues, _) => ("lost values", Mark::Missed),
-            _ if costs_more() => ("costs more", Mark::Plain),
+            _ if is_beaten && self.has_limits() => ("costs more", Mark::Plain),
+            _ if is_beaten => ("beaten", Mark::Plain),
             _ => ("", Mark::Plain),
         };
         // A limit that a fresh seed has missed shows in its own column.
