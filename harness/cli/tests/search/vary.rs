@@ -370,6 +370,36 @@ fn three_failures_leave_no_winner() {
     assert_eq!(failures.count(), 3, "{comparison}");
 }
 
+/// Runs a sweep over the `flaws` of `tiring.py`, which only the suite's longer test reveals.
+fn sweep_of_flaws(flaws: &str) -> (Project, Finished) {
+    let project = Project::new();
+    project.write(
+        "ci.toml",
+        "defaults = { workload = 'broadcast', node-count = 2, rate = 50, recovery = '1s' }
+         test = [
+             { name = 'short', time-limit = '1s', assert = ['net.servers.msgs-per-op < 5'] },
+             { name = 'long', time-limit = '4s' },
+         ]",
+    );
+    project.write("tiring.py", include_str!("../nodes/tiring.py"));
+    let comparison = project.run(&format!(
+        "compare ci.toml --sim --bin python3 --vary flaw={flaws} --seed 1 -- tiring.py {{flaw}}"
+    ));
+    (project, comparison)
+}
+
+#[test]
+#[ignore = "slow"]
+fn setting_that_loses_values_later_rules_out_no_other() {
+    // The slow setting serves fewer requests than the one that loses values.
+    let (_, comparison) = sweep_of_flaws("lose,slow");
+    assert!(
+        comparison.stdout.starts_with("The choice is flaw=slow,"),
+        "{comparison}"
+    );
+    assert!(comparison.fact("flaw=lose").starts_with("failed later"));
+}
+
 #[test]
 fn lossy_setting_does_not_take_the_place_of_one_that_failed_later() {
     // The second setting loses too few values to be less reliable than the first.

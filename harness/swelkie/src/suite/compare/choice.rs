@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 
 use super::contender::{Contender, ContenderOutcome};
 use super::{Ranking, RankingKind, RankingMetric};
+use crate::suite::RunResult;
 use crate::suite::judge::{MIN_CHANGE, Sample};
 
 /// The factor by which a contender may be worse by one metric, if chance explains that, and still
@@ -15,6 +16,12 @@ const NEGLIGIBLE_FACTOR: f64 = 1.05;
 pub(super) fn most_reliable<'r, 'a>(nodes: &'r [Contender<'a>]) -> Vec<&'r Contender<'a>> {
     let mut remaining: Vec<&Contender> = nodes.iter().collect();
     remaining.retain(|node| node.outcome.is_comparable());
+
+    // Leave out those whose figures a further run has refuted, so that they rule out no rival.
+    remaining.retain(|node| {
+        node.later_failure()
+            .is_none_or(RunResult::has_only_limits_against_it)
+    });
 
     // The order matters. A contender that refuses values may lose none of the few that it accepts,
     // and would make the others look unreliable. One that replies at once and loses values must not
