@@ -401,6 +401,16 @@ fn setting_that_loses_values_later_rules_out_no_other() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn crash_in_a_confirmation_fails_the_page_too() {
+    let (project, comparison) = sweep_of_flaws("crash,slow");
+    assert!(comparison.stdout.contains("  winner  "), "{comparison}");
+    assert_eq!(comparison.status, 1, "{comparison}");
+    let page = project.read(comparison.fact("report"));
+    assert!(page.contains("<title>Failed: "), "{page}");
+}
+
+#[test]
 fn lossy_setting_does_not_take_the_place_of_one_that_failed_later() {
     // The second setting loses too few values to be less reliable than the first.
     let project = with_test("loss = '100%'\nrecovery = '1s'");

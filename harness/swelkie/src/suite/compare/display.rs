@@ -239,7 +239,9 @@ impl Ranking<'_> {
     /// Returns the badge of the page, or `None` unless a contender failed, none qualifies, or the
     /// results are incomplete. Lost values and missed limits do not count as failures here.
     fn badge(&self) -> Option<Badge> {
-        let mut outcomes = self.guaranteed().map(|node| node.outcome);
+        let later = self.contenders.iter().filter_map(Contender::later_failure);
+        let outcomes = self.guaranteed().map(|node| node.outcome);
+        let mut outcomes = outcomes.chain(later.map(ContenderOutcome::of_run));
         if outcomes.any(|outcome| outcome == ContenderOutcome::Failed) {
             return Some(Badge::Failed);
         }

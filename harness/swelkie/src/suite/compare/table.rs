@@ -315,9 +315,12 @@ impl Ranking<'_> {
         let anomalies = node
             .later_failure()
             .filter(|run| !run.has_only_limits_against_it());
-        let anomaly = group_anomalies(anomalies).pop().map(|group| group.kind);
+        let groups = group_anomalies(anomalies);
+        let kinds = groups.iter().map(|group| &group.kind).join(", ");
         Cell {
-            remark: failed_test.map(|test| test.name.clone()).or(anomaly),
+            remark: failed_test
+                .map(|test| test.name.clone())
+                .or((!kinds.is_empty()).then_some(kinds)),
             ..Cell::marked(text, mark)
         }
     }
