@@ -73,6 +73,18 @@ fn only_contender_is_no_choice() {
 }
 
 #[test]
+fn table_says_if_its_share_leaves_out_values() {
+    let line = format!("{PAIR} --node-count 3,5 --no-store");
+    for (faults, has_note) in [
+        ("", false),
+        ("--nemesis kill --nemesis-interval 500ms", true),
+    ] {
+        let run = Project::new().run(&format!("{line} {faults}"));
+        assert_eq!(run.stdout.contains("not acknowledged"), has_note, "{run}");
+    }
+}
+
+#[test]
 fn contender_that_wins_everywhere_is_named_once() {
     let run = Project::new().run(&format!("{PAIR} --node-count 3,5 --no-store"));
     let expected = "The choice is flood on every network.\n\n";

@@ -553,14 +553,7 @@ fn describe_reach(nodes: &[&Contender]) -> String {
         };
     };
 
-    // Say "acknowledged value" if the share leaves out some values, as it does for those that a node
-    // refused or never received during a fault.
-    let is_partial = nodes.iter().any(|node| {
-        let attempted = node.sample.acknowledged.trials;
-        node.sample
-            .reach
-            .is_some_and(|reach| reach.trials < attempted)
-    });
+    let is_partial = nodes.iter().any(|node| node.has_uncounted_values());
     let value = if is_partial {
         "acknowledged value"
     } else {

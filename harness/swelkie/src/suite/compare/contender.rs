@@ -179,6 +179,15 @@ impl<'a> Contender<'a> {
         self.sample.reach?.estimate()
     }
 
+    /// Returns `true` if [`Contender::reached_all`] leaves out some values, as it does those that a node
+    /// refused or never received during a fault.
+    pub(super) fn has_uncounted_values(&self) -> bool {
+        let attempted = self.sample.acknowledged.trials;
+        self.sample
+            .reach
+            .is_some_and(|reach| reach.trials < attempted)
+    }
+
     /// Returns [`Contender::reached_all`], with the lowest and the highest share of a run.
     pub(super) fn reach(&self) -> Option<Spread> {
         let workload = self.test.spec.workload();

@@ -347,6 +347,9 @@ impl Ranking<'_> {
                 "values that reached all: counted over all runs; other runs may lose more or fewer",
             );
         }
+        if figures.contains(&Figure::Reach) && nodes.iter().any(Contender::has_uncounted_values) {
+            table.note("values that reached all: leaves out the values that were not acknowledged");
+        }
         if nodes
             .iter()
             .any(|node| Counts::from_runs(node.runs).completed() > 1)
