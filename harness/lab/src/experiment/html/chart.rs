@@ -53,6 +53,8 @@ const MARK_GAP: i32 = 8;
 const DOT_RADIUS: i32 = 3;
 /// A ring is larger than a dot, so that both are visible where they coincide.
 const RING_RADIUS: i32 = 5;
+/// A cross reaches beyond the marker that it crosses out.
+const CROSS_RADIUS: i32 = 9;
 
 /// The distance from a labeled point within which the pointer shows its tooltip.
 const TOOLTIP_RADIUS: i32 = 7;
@@ -61,7 +63,7 @@ const TOOLTIP_RADIUS: i32 = 7;
 /// They are hollow and differ in shape, so that a series stays visible where it equals another.
 const MARKERS: [(char, &[(i32, i32)]); 5] = [
     ('□', &[(-6, -6), (6, -6), (6, 6), (-6, 6)]),
-    ('◇', &[(0, -5), (5, 0), (0, 5), (-5, 0)]),
+    ('◇', &[(0, -9), (9, 0), (0, 9), (-9, 0)]),
     ('△', &[(0, -7), (6, 4), (-6, 4)]),
     ('▽', &[(0, 7), (6, -4), (-6, -4)]),
     ('▷', &[(7, 0), (-4, 6), (-4, -6)]),
@@ -465,7 +467,7 @@ impl Chart {
                 Kind::Reference | Kind::Rings => {
                     area.draw(&Circle::new((x, y), RING_RADIUS, BLACK))?;
                 }
-                Kind::Crosses => area.draw(&Cross::new((x, y), RING_RADIUS, BLACK))?,
+                Kind::Crosses => area.draw(&Cross::new((x, y), CROSS_RADIUS, BLACK))?,
                 Kind::Sweep => {
                     // Each time that the shapes repeat, they grow by half of their size.
                     let halves = 2 + (index / MARKERS.len()) as i32;
