@@ -36,7 +36,7 @@ fn each_network_has_its_own_choice() {
     for text in [
         "\nlatency in ms\n",
         ">hub:down=900ms</li>",
-        ">missed a limit</li>",
+        ">missed a limit or lost values</li>",
     ] {
         assert!(cost.contains(text), "{text}: {cost}");
     }

@@ -59,7 +59,7 @@ pub enum Standing {
     Winner,
     /// It has failed in further runs, which a text beside the point says.
     Rejected,
-    /// It has missed a limit, and gets a cross.
+    /// It has missed a limit or lost values, and gets a cross.
     Missed,
     /// It gets no mark.
     Other,
@@ -129,7 +129,11 @@ impl Panel {
         }
 
         series.extend(rings);
-        series.push(Series::new(Kind::Crosses, "missed a limit", crosses));
+        series.push(Series::new(
+            Kind::Crosses,
+            "missed a limit or lost values",
+            crosses,
+        ));
         if let Some((name, height)) = &self.limit {
             series.push(Series::baseline(name, *height).with_color(GRAY));
         }

@@ -15,7 +15,7 @@ use swelkie_protocol::units::{parse_duration, parse_percent, percent};
 use swelkie_report::summary::safe;
 
 use super::choice::beats;
-use super::contender::{Contender, Spread};
+use super::contender::{Contender, ContenderOutcome, Spread};
 use super::latency::{Latency, MEDIAN};
 use super::{Ranking, RankingMetric, describe_network};
 use crate::suite::scorecard::{format_limit, label};
@@ -247,7 +247,7 @@ impl Ranking<'_> {
                 Standing::Winner
             } else if node.is_rejected() {
                 Standing::Rejected
-            } else if !node.meets_limits {
+            } else if !node.meets_limits || node.outcome == ContenderOutcome::LostValues {
                 Standing::Missed
             } else {
                 Standing::Other
