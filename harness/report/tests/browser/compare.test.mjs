@@ -31,6 +31,26 @@ test("page of a comparison shows all columns, and gives each contender one color
   });
 });
 
+test("number in a narrow table stays on one line", async () => {
+  const store = scratch();
+  runSwelkie(["compare", "--builtin", "hub", "--node-count", "3", "--rate", "1000", "--time-limit", "2", "--seed", "1", "--store", store, "--keep", "none"], 0);
+
+  await withPage(join(store, "suite/compare-1/report.html"), {}, async (page) => {
+    await page.setViewportSize({ width: 400, height: 800 });
+    const cell = page.locator("td.number", { hasText: /^\d,\d{3}/ }).first();
+    const tops = await cell.evaluate((td) =>
+      Array.from(td.childNodes)
+        .filter((node) => node.nodeType === Node.TEXT_NODE && node.data.trim())
+        .map((node) => {
+          const range = new Range();
+          range.selectNode(node);
+          return range.getBoundingClientRect().top;
+        }),
+    );
+    assert.equal(new Set(tops).size, 1);
+  });
+});
+
 test("chart of 30 contenders has a tooltip on every point, and no labels that overlap", async () => {
   const store = scratch();
   const builtins = [];
