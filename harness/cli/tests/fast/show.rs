@@ -59,6 +59,27 @@ fn timeline_of_a_failed_run_leads_up_to_the_anomaly() {
 }
 
 #[test]
+fn long_read_in_the_timeline_shows_the_gap_of_the_lost_value() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let schedule = "fault = [{ kind = 'partition', targets = 'n0', at = '4s', for = '100ms' }]";
+    std::fs::write(directory.join("late.toml"), schedule).unwrap();
+    let flags = "test -w broadcast --builtin flood --sim --node-count 2 --time-limit 5 --rate 100 \
+                 --seed 1 --faults late.toml";
+    swelkie(directory, &split_words(flags));
+
+    let excerpt = stdout(directory, &["show", "--timeline"]);
+    let (_, rest) = excerpt.split_once("following value ").expect(&excerpt);
+    let lost: u64 = rest.split(',').next().unwrap().parse().unwrap();
+    assert!(lost > 150, "{excerpt}");
+    let mut reads = excerpt.lines().filter(|line| line.contains(": read ["));
+    assert!(
+        reads.any(|read| read.contains(&format!(",{lost},"))),
+        "{excerpt}"
+    );
+}
+
+#[test]
 fn timeline_shows_all_of_a_few_operations() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();

@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::time::Duration;
 
+use swelkie_checkers::Anomaly;
 use swelkie_engine::Interface;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::grouped;
@@ -104,6 +105,7 @@ pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> 
     let mut focus = Focus::new(&archive.report, &operations, anomaly);
     focus.feature_few_operations(&operations);
     let mut printer = Printer::new(out, archive, format);
+    printer.anomaly = Some(anomaly);
 
     let first_entries: Vec<Entry> = Entries::read(archive, &everything)
         .take(MAX_WHOLE + 1)
@@ -227,6 +229,8 @@ fn write_footer(out: &mut SummaryWriter, archive: &Archive, focus: &Focus, excer
 struct Printer<'a> {
     out: &'a mut dyn Write,
     format: Format,
+    /// The anomaly whose evidence is marked.
+    anomaly: Option<&'a Anomaly>,
     /// The width of the column of nodes.
     name_width: usize,
     /// The number of entries so far.
@@ -252,6 +256,7 @@ impl<'a> Printer<'a> {
         Printer {
             out,
             format,
+            anomaly: None,
             name_width: widths.fold(MIN_NAME_WIDTH, usize::max),
             count: 0,
             continued: BTreeMap::new(),
@@ -272,10 +277,11 @@ impl<'a> Printer<'a> {
                     earlier = std::mem::take(line);
                 }
 
+                let is_evidence = relevance == Relevance::Evidence;
                 let row = text::row(
                     &earlier,
                     &entry,
-                    relevance,
+                    if is_evidence { self.anomaly } else { None },
                     detail,
                     self.name_width,
                     terminal.color,

@@ -4,6 +4,8 @@ use std::fmt::{self, Write as _};
 
 use anstyle::Style;
 use itertools::Itertools as _;
+use swelkie_checkers::Anomaly;
+use swelkie_checkers::shorten::shorten;
 use swelkie_engine::DropReason;
 use swelkie_faults::FaultEdge;
 use swelkie_protocol::Time;
@@ -13,7 +15,6 @@ use swelkie_store::timeline::{
 };
 
 use super::entries::Entry;
-use super::excerpt::Relevance;
 use crate::summary::{BAD, Detail, FAINT, HINT, SummaryWriter, TITLE, safe};
 
 /// The number of characters that are shown of a body or a value, unless all are asked for.
@@ -48,7 +49,7 @@ impl Line {
         };
 
         match &event.kind {
-            EventKind::Operation(operation) => Line::for_operation(operation, detail),
+            EventKind::Operation(operation) => Line::for_operation(operation, detail, None),
             EventKind::Fault(fault) => Line::for_fault(fault),
             EventKind::Process(process) => {
                 let mut line = Line::for_process(process, detail);
@@ -121,8 +122,9 @@ impl Line {
         Line::new(&message.src, "send", style, text)
     }
 
-    /// Returns the line of an invocation or a completion, such as `op 7 on n1: write 3`.
-    fn for_operation(operation: &Operation, detail: Detail) -> Line {
+    /// Returns the line of an invocation or a completion, such as `op 7 on n1: write 3`. A long value
+    /// keeps what `anomaly` cites.
+    fn for_operation(operation: &Operation, detail: Detail, anomaly: Option<&Anomaly>) -> Line {
         let mut text = format!(
             "op {} on {}: {}",
             operation.op,
@@ -133,11 +135,12 @@ impl Line {
         // In an `ok` completion, `null` can be a result. Elsewhere, it means "no argument".
         let shows_value = operation.kind == EventType::Ok || operation.value != "null";
         if shows_value {
-            let _ = write!(
-                text,
-                " {}",
-                abridge(&operation.value, MAX_JSON_CHARS, detail)
-            );
+            let max = detail.limit(MAX_JSON_CHARS);
+            let value = match anomaly {
+                Some(cited) => shorten(&operation.value, max, cited.value.as_deref(), &cited.text),
+                None => excerpt(&operation.value, max),
+            };
+            let _ = write!(text, " {value}");
         }
 
         if let Some((kind, description)) = &operation.error {
@@ -206,17 +209,20 @@ impl fmt::Display for Line {
 /// Formats an entry in aligned columns: a mark for evidence, time, place, label and text.
 ///
 /// `earlier` are a node's preceding disk calls that are printed on the same line. Their texts come
-/// before that of `entry`.
+/// before that of `entry`. `evidence_of` is the anomaly that the entry is evidence of, if any.
 pub(super) fn row(
     earlier: &[Entry],
     entry: &Entry,
-    relevance: Relevance,
+    evidence_of: Option<&Anomaly>,
     detail: Detail,
     name_width: usize,
     color: bool,
 ) -> String {
     let painter = SummaryWriter::new(color);
-    let line = Line::for_entry(entry, detail);
+    let line = match &entry.event.kind {
+        EventKind::Operation(operation) => Line::for_operation(operation, detail, evidence_of),
+        _ => Line::for_entry(entry, detail),
+    };
     let text = earlier
         .iter()
         .map(|entry| Line::for_entry(entry, detail).text)
@@ -228,9 +234,9 @@ pub(super) fn row(
         })
         .join(", ");
 
-    let mark = match relevance {
-        Relevance::Evidence => painter.paint(">", BAD),
-        Relevance::Context | Relevance::Continued => " ".to_owned(),
+    let mark = match evidence_of {
+        Some(_) => painter.paint(">", BAD),
+        None => " ".to_owned(),
     };
     let time = painter.paint(&format!("{:>11}", seconds(entry.event.time)), FAINT);
     let label = painter.paint(&format!("{:LABEL_WIDTH$}", line.label), line.style);
