@@ -183,7 +183,12 @@ impl ListChecker<'_> {
         };
 
         self.anomalies.add(kind, || {
-            describe_read(log, read, &format!(", {problem} {}", log.text(value)))
+            describe_read(
+                log,
+                read,
+                &[value],
+                &format!(", {problem} {}", log.text(value)),
+            )
         });
         None
     }
@@ -306,7 +311,7 @@ impl ListChecker<'_> {
         {
             self.anomalies.add(AnomalyKind::FutureRead, || {
                 let problem = format!(" before its own append of {}", log.format_value(append));
-                describe_read(log, read, &problem)
+                describe_read(log, read, log.values(append), &problem)
             });
         }
     }
@@ -320,7 +325,7 @@ impl ListChecker<'_> {
 
         if !ends_with_own_appends(log, versions, read) {
             self.anomalies.add(AnomalyKind::Internal, || {
-                describe_read(log, read, ", which does not end with its own appends")
+                describe_read(log, read, &[], ", which does not end with its own appends")
             });
             return;
         }
@@ -333,8 +338,10 @@ impl ListChecker<'_> {
             && log.values(previous_read) != &list[..list.len() - appends_since]
         {
             self.anomalies.add(AnomalyKind::NonRepeatableRead, || {
-                let problem = format!(" and then as {}", log.format_values(read));
-                describe_read(log, previous_read, &problem)
+                let key = log.format_key(read);
+                let [first, second] = log.format_difference([previous_read, read]);
+                let predicate = format!("read key {key} as {first} and then as {second}");
+                Evidence::of_step(log, read, &predicate)
             });
         }
     }
@@ -349,12 +356,12 @@ fn ends_with_own_appends(log: &TransactionLog, versions: &Versions, read: usize)
     appends_backward.all(|append| elements_backward.next() == log.values(append).first())
 }
 
-/// Describes an anomaly as `T3 read key 5 as [1,2]`, followed by `problem`.
-fn describe_read(log: &TransactionLog, read: usize, problem: &str) -> Evidence {
+/// Describes an anomaly as `T3 read key 5 as [1,2]`, followed by a `problem` with the `cited` values.
+fn describe_read(log: &TransactionLog, read: usize, cited: &[ValueId], problem: &str) -> Evidence {
     let predicate = format!(
         "read key {} as {}{problem}",
         log.format_key(read),
-        log.format_values(read)
+        log.format_values(read, cited)
     );
     Evidence::of_step(log, read, &predicate)
 }
@@ -387,7 +394,7 @@ fn reordered_appends(log: &TransactionLog, first: usize, second: usize, read: us
         log.format_key(first),
         log.format_value(second),
         log.name(reader),
-        log.format_values(read)
+        log.format_values(read, &[log.values(first), log.values(second)].concat())
     );
     Evidence::new(text, log.steps[read].key, vec![writer, reader])
 }

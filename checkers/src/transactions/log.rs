@@ -227,26 +227,24 @@ impl TransactionLog {
         }
     }
 
-    /// Returns the values of a step as a JSON array, escaped and truncated for display.
-    pub(super) fn format_values(&self, step: usize) -> String {
-        short(self.values_json(step))
+    /// Returns the values of a step as a JSON array, escaped for display. A long list keeps its ends
+    /// and the `cited` values.
+    pub(super) fn format_values(&self, step: usize, cited: &[ValueId]) -> String {
+        let values = self.values(step).iter();
+        let json = values.map(|&value| self.interned.text(value)).join(",");
+        let cited = cited
+            .iter()
+            .map(|&value| self.interned.text(value))
+            .join(" ");
+        shorten(&format!("[{json}]"), LIST_BYTES, None, &cited)
     }
 
     /// Formats the values of two steps. Long lists keep the first values in which they differ.
     pub(super) fn format_difference(&self, steps: [usize; 2]) -> [String; 2] {
         let [first, second] = steps.map(|step| self.values(step));
         let differing = first.iter().zip(second).find(|(own, other)| own != other);
-        let values = differing.into_iter().flat_map(<[_; 2]>::from);
-        let cited = values.map(|&value| self.interned.text(value)).join(" ");
-        steps.map(|step| shorten(&self.values_json(step), LIST_BYTES, None, &cited))
-    }
-
-    fn values_json(&self, step: usize) -> String {
-        let values = self.values(step).iter();
-        format!(
-            "[{}]",
-            values.map(|&value| self.interned.text(value)).join(",")
-        )
+        let cited = differing.map_or(Vec::new(), |(&own, &other)| vec![own, other]);
+        steps.map(|step| self.format_values(step, &cited))
     }
 
     fn next_step(&self) -> u32 {

@@ -493,14 +493,14 @@ fn describe(
             "{loss}. None of the {} final reads of the key returned it, and {} read the key as {}",
             append.final_misses,
             log.name(reader),
-            log.format_values(read),
+            log.format_values(read, log.values(append.step)),
         )
     } else {
         format!(
             "{loss}. No other transaction read it, although {} began after {writer} had committed, \
              and read the key as {}",
             log.name(reader),
-            log.format_values(read),
+            log.format_values(read, log.values(append.step)),
         )
     };
 

@@ -40,7 +40,7 @@ pub(super) fn warn_if_missed(
 
     let (read, write) = misses[0];
     let result = match log.data {
-        DataType::Lists => log.format_values(read),
+        DataType::Lists => log.format_values(read, log.values(write)),
         DataType::Registers => log.format_value(read),
     };
     let text = format!(

@@ -41,7 +41,7 @@ fn format_log(log: &TransactionLog) -> String {
             format!(
                 "{name} {} {}",
                 log.text(log.steps[step].key),
-                log.format_values(step)
+                log.format_values(step, &[])
             )
         });
         let steps: Vec<String> = steps.collect();

@@ -61,6 +61,42 @@ fn evidence_covers_every_write_order() {
 }
 
 #[test]
+fn sentence_about_a_long_list_keeps_the_part_that_matters() {
+    let list = |end: u32| (100..end).join(",");
+    let appends = (100..400).map(|value| format!(r#"["append",7,{value}]"#));
+    let appends = Value::Json(format!("[{}]", appends.format(",")).into());
+
+    for (reads, kind, expected) in [
+        (
+            format!(r#"[["r",7,[{}]],["r",7,[{}]]]"#, list(300), list(400)),
+            "non-repeatable-read",
+            "as [100,101,…,299] and then as [100,101,…,399]",
+        ),
+        (
+            format!(r#"[["r",7,[{},250]]]"#, list(400)),
+            "duplicate-elements",
+            "as [100,101,…,250,…,250], which",
+        ),
+        (
+            format!(r#"[["r",7,[{}]],["r",7,[{},301]]]"#, list(302), list(300)),
+            "incompatible-order",
+            "300,301]",
+        ),
+    ] {
+        let mut builder = HistoryBuilder::new(1);
+        builder.operation(0, "txn", appends.clone(), ok(0, 1), appends.clone());
+        let reads = Value::Json(reads.into());
+        builder.operation(0, "txn", reads.clone(), ok(2, 3), reads);
+
+        let verdict = check(&builder.build(), DataType::Lists, &[model("read-atomic")]);
+        let mut anomalies = verdict.anomalies.iter();
+        let anomaly = anomalies.find(|each| each.kind == kind).expect(kind);
+        let sentence = anomaly.text.lines().next().unwrap();
+        assert!(sentence.contains(expected), "{sentence}");
+    }
+}
+
+#[test]
 fn reports_the_weakest_violated_model() {
     let fractured = "x+1 y+1 | x+2 y+2 | x=1 y=2";
     for name in ["read-atomic", "causal", "consistent-view", "serializable"] {
