@@ -507,7 +507,7 @@ fn describe(
     let transactions = std::iter::once(append.writer)
         .chain(applied.map(|applied| applied.reader))
         .chain([log.transaction_of(witness), reader]);
-    Evidence::new(text, append.key, transactions.unique().collect())
+    Evidence::new(text, append.key, transactions.collect())
 }
 
 /// Formats an append as `append of 3 to key 5`.

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use swelkie_protocol::text::counted;
 
 use super::analysis::Analysis;
@@ -90,6 +91,7 @@ impl Reporter<'_> {
             .transactions
             .iter()
             .map(|&id| log.transaction(id).operation)
+            .unique()
             .collect();
 
         let mut text = evidence.text.clone();

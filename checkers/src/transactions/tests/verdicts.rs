@@ -93,6 +93,7 @@ fn sentence_about_a_long_list_keeps_the_part_that_matters() {
         let anomaly = anomalies.find(|each| each.kind == kind).expect(kind);
         let sentence = anomaly.text.lines().next().unwrap();
         assert!(sentence.contains(expected), "{sentence}");
+        assert!(anomaly.operations.iter().all_unique(), "{}", anomaly.text);
     }
 }
 
