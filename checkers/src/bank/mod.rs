@@ -102,12 +102,10 @@ impl Balances {
         self.0.get(account).copied().flatten().unwrap_or(0)
     }
 
-    fn overdrawn_account(&self) -> Option<&str> {
-        let (account, _) = self
-            .0
-            .iter()
-            .find(|(_, balance)| balance.is_some_and(i64::is_negative))?;
-        Some(account)
+    fn overdrawn_account(&self) -> Option<(&str, i64)> {
+        let mut accounts = self.0.iter();
+        accounts
+            .find_map(|(account, balance)| Some((&**account, balance.filter(|each| *each < 0)?)))
     }
 }
 
@@ -371,8 +369,9 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
         AnomalyKind::NegativeBalance,
         overdrawn.collect(),
         "bank.anomalies.negative-balance",
-        |(read, account)| {
-            let problem = format!("in which account {} is overdrawn", short(account));
+        |(read, (account, balance))| {
+            let account = short(account);
+            let problem = format!("in which account {account} is overdrawn, at {balance}");
             read.anomaly(history, AnomalyKind::NegativeBalance, &problem)
         },
     );

@@ -43,6 +43,16 @@ fn verdict(builder: &HistoryBuilder) -> Verdict {
     check(&builder.build(), &rules(FinalReads::Absent))
 }
 
+#[test]
+fn overdrawn_account_is_named_with_its_balance() {
+    let mut builder = HistoryBuilder::new(1);
+    read(&mut builder, ok(0, 1), r#"{"0":5,"1":-2,"2":0}"#);
+    let mut anomalies = verdict(&builder).anomalies;
+    anomalies.retain(|each| each.kind == AnomalyKind::NegativeBalance);
+    let text = &anomalies[0].text;
+    assert!(text.ends_with("account 1 is overdrawn, at -2"), "{text}");
+}
+
 /// Returns every state that a serial bank can reach from [`INITIAL`]. It computes no total.
 fn reachable_states() -> BTreeSet<[i64; 3]> {
     let mut states = BTreeSet::new();
