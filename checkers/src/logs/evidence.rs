@@ -372,11 +372,12 @@ impl EvidenceWriter<'_> {
     /// between them, or it went backward.
     fn poll_out_of_order(&self, polls: Succession, skipped: Option<LogEntry>) -> String {
         let previous = self.parser.value_text(polls.first_value);
+        // Do not say "right after", because the check ignores duplicated values between the two.
         let position = if polls.is_within_one_operation() {
-            format!("right after {previous}")
+            format!("after {previous}")
         } else {
             let earlier_poll = self.operation(polls.first_operation);
-            format!("next after {previous} (returned by {earlier_poll})")
+            format!("after {previous} (returned by {earlier_poll})")
         };
 
         let problem = match skipped {

@@ -237,6 +237,24 @@ fn ordered_log_with_gaps_is_valid() {
 }
 
 #[test]
+fn skip_does_not_call_values_adjacent_that_have_a_duplicate_between_them() {
+    let mut log = Log::default();
+    for (value, offset) in [(1, 0), (2, 1), (3, 3), (4, 4)] {
+        log.send(0, "9", value, offset);
+    }
+    log.poll(1, &json!({"9": [[0, 1], [1, 2], [2, 2], [4, 4]]}));
+
+    let verdict = check(&log.history());
+    let mut anomalies = verdict.anomalies.iter();
+    let skip = anomalies.find(|each| each.kind == "int-poll-skip").unwrap();
+    assert!(
+        skip.text.contains("9 after 1, and skipped 3"),
+        "{}",
+        skip.text
+    );
+}
+
+#[test]
 fn value_at_three_offsets_is_one_duplicate() {
     let mut log = Log::default();
     log.send(0, "9", 1, 0);
