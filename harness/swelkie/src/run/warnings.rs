@@ -101,20 +101,14 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
 /// This warning is stored, so it must not depend on the user's shell. [`crate::dropped`] names the
 /// variables of that shell which the program mentions.
 fn may_lack_variable(stderr: &str) -> bool {
-    const SIGNS: [&str; 12] = [
+    // A missing module, library or command is no sign, because a simulation inherits the search paths.
+    const SIGNS: [&str; 5] = [
         "environ",
-        // The last frame of a failed lookup in `os.environ`, since Python 3.11 and before it.
-        "<frozen os>",
-        "/os.py",
         "notpresent",
         "not set",
-        "unbound",
-        "not found",
-        "no module",
-        "cannot find",
-        "can't locate",
-        "cannot load",
-        "shared librar",
+        "unbound variable",
+        // The last frame of a failed lookup in Python's `os.environ`.
+        "in __getitem__",
     ];
 
     if stderr.trim().is_empty() {
@@ -142,8 +136,11 @@ mod tests {
         let panic = "not yet implemented\nnote: run with `RUST_BACKTRACE=1` environment variable";
         for (stderr, expected) in [
             ("", true),
-            ("ModuleNotFoundError: No module named 'redis'", true),
-            ("File \"<frozen os>\", line 679\nKeyError: 'TOKEN'", true),
+            ("node.sh: line 2: TOKEN: unbound variable", true),
+            ("File \"<frozen os>\", line 679, in __getitem__", true),
+            ("File \"<frozen os>\", line 225, in makedirs", false),
+            ("ModuleNotFoundError: No module named 'jsno'", false),
+            ("UnboundLocalError: cannot access local variable", false),
             ("NameError: name 'MAX_SIZE' is not defined", false),
             ("KeyError: 'node_id'", false),
             ("SyntaxError: invalid syntax", false),
