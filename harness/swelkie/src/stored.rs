@@ -119,16 +119,19 @@ pub fn stored_spec(run: &Archive) -> RunSpec {
         make_relative(&mut spec, recorded, &project);
         move_words(&mut spec, recorded, &project);
     }
+    let is_elsewhere =
+        project.is_absolute() && std::env::current_dir().ok().as_ref() != Some(&project);
     if has_moved(run) {
-        move_store(&mut spec, run);
+        // Keep commands short, unless relative paths are about to be resolved against the project.
+        let directory = if is_elsewhere {
+            &run.directory
+        } else {
+            relative_to_current_dir(&run.directory)
+        };
+        move_store(&mut spec, directory);
     }
-
-    if project.is_absolute() && std::env::current_dir().ok().as_ref() != Some(&project) {
+    if is_elsewhere {
         make_absolute(&mut spec, &project);
-    } else if let Some(store) = &mut spec.store
-        && has_moved(run)
-    {
-        *store = relative_to_current_dir(store).to_owned();
     }
     spec
 }
@@ -248,11 +251,12 @@ fn move_words(spec: &mut RunSpec, recorded: &Path, checkout: &Path) {
     }
 }
 
-/// Makes `spec` refer to the store that holds a `run` that has been moved, and to its input files.
-fn move_store(spec: &mut RunSpec, run: &Archive) {
+/// Makes `spec` refer to the store that holds a run that has moved to `directory`, and to its input
+/// files.
+fn move_store(spec: &mut RunSpec, directory: &Path) {
     // A run that was copied on its own is in no store, so further runs go to the default one.
-    let parent = run.directory.parent();
-    let store = parent
+    let store = directory
+        .parent()
         .filter(|parent| parent.ends_with(spec.workload()))
         .and_then(Path::parent);
     let original_store = spec.store().to_owned();
