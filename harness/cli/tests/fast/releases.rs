@@ -152,12 +152,29 @@ fn shards_merge_as_they_did() {
             let mut expected = read_json(&project, &format!("merged-{kind}.json"));
             // This names the release that has merged the shards.
             expected.as_object_mut().unwrap().remove("run");
-            // A merge copies the regression test of a hunt, and names the copy.
-            if let Some(test) = expected.pointer_mut("/findings/0/regression_test") {
-                let original = test.as_str().unwrap();
-                let copy = original.replace("shards/hunt/", "merged/");
-                assert_eq!(project.read(&copy), project.read(original));
-                *test = copy.into();
+            // A merge copies the finding of a hunt, and names the copies.
+            if let Some(finding) = expected.pointer_mut("/findings/0") {
+                for (field, file) in [
+                    ("/regression_test", ""),
+                    ("/run/directory", "/results.json"),
+                ] {
+                    let path = finding.pointer_mut(field).unwrap();
+                    let original = path.as_str().unwrap();
+                    let copy = original.replace("shards/hunt/", "merged/");
+                    assert_eq!(
+                        project.read(&format!("{copy}{file}")),
+                        project.read(&format!("{original}{file}"))
+                    );
+                    *path = copy.into();
+                }
+
+                finding.as_object_mut().unwrap().remove("command");
+                let command = &merged.json()["findings"][0]["command"];
+                let repeated = project.run_printed(command.as_str().unwrap());
+                assert!(
+                    repeated.stdout.starts_with("INVALID: mismatch"),
+                    "{repeated}"
+                );
             }
             assert_includes(&merged.json(), &expected, kind);
         }

@@ -108,7 +108,6 @@ fn merged_failure_refers_to_the_downloaded_files() {
     let replayed = project.run(&format!("replay {}", quote(copy)));
     assert!(replayed.stdout.starts_with("Identical"), "{replayed}");
 
-    assert_eq!(project.run_printed(merged.fact("reproduce")).status, 1);
     assert!(project.path(merged.fact("report")).is_file(), "{merged}");
 
     let junit = project.read("junit.xml");
@@ -139,6 +138,15 @@ fn merged_failure_refers_to_the_downloaded_files() {
 
     let again = project.run("merge artifacts");
     assert_eq!(again.fact("report"), merged.fact("report"));
+
+    // The copy needs nothing from the shards, and neither do the commands in its files.
+    fs::remove_dir_all(project.path("artifacts")).unwrap();
+    assert_eq!(project.run_printed(merged.fact("reproduce")).status, 1);
+    for file in ["report.html", "junit.xml"] {
+        let text = project.read(copy.join(file).to_str().unwrap());
+        assert!(text.contains("--faults store/inputs/"), "{file}");
+        assert!(!text.contains("results/inputs/"), "{file}");
+    }
 }
 
 #[test]

@@ -4,22 +4,23 @@
 //! store, and a CI job uploads only that store, so those runs have to be inside it.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use swelkie_report::render::REPORT;
+use swelkie_report::render::{self, REPORT};
+use swelkie_store::archive::Archive;
 use swelkie_store::import::import_run;
-use swelkie_store::report::Report;
+use swelkie_store::report::RunInfo;
 use swelkie_store::{output, regular_file};
 
-use super::relocate::Relocation;
 use super::{HuntShard, Merged};
 use crate::harness::Harness;
 use crate::search::create_hunt_directory;
+use crate::stored::update_moved_run;
 use crate::suite::{RunOutcome, RunResult};
 
 impl Merged {
-    /// Copies the runs that have a report into `store`, and makes the results refer to the copies.
-    /// `harness` formats the commands of a hunt.
+    /// Copies the findings of a hunt, or else the runs that have a report, into `store`, and makes the
+    /// results refer to the copies. Their commands start the program of `harness`.
     ///
     /// # Errors
     /// Returns an error if a run cannot be copied. The results then refer to its original.
@@ -27,7 +28,7 @@ impl Merged {
         match self {
             Merged::Suite(merge) => {
                 for run in &mut merge.results.runs {
-                    gather_result(run, store)?;
+                    gather_result(run, store, harness)?;
                 }
             }
             Merged::Hunt(merge) => gather_findings(&mut merge.results, store, harness)?,
@@ -47,47 +48,56 @@ fn gather_findings(hunt: &mut HuntShard, store: &Path, harness: &Harness) -> io:
         let copy = directory.join(test.file_name().unwrap_or_default());
         *test = output::write_keeping_earlier(&copy, regular_file::read(test)?)?;
 
-        let original = finding.report.run.directory.clone();
-        if let Some(copy) = copy_if_reported(original.as_deref(), store)?
-            && let Some(old_store) = original.as_ref().and_then(|run| run.ancestors().nth(2))
-        {
-            let relocation = Relocation {
-                old_store,
-                new_store: store,
-                harness,
-            };
-            relocation.move_report(&mut finding.report);
-            refer_to(copy, &mut finding.report);
+        if let Some(original) = &finding.report.run.directory {
+            let copy = copy_run(original, store, harness)?;
+            refer_to(&copy, &mut finding.report.run);
         }
         for related in finding.symptoms.values_mut() {
-            *related = import_run(related, store)?;
+            *related = copy_run(related, store, harness)?.directory;
         }
     }
     Ok(())
 }
 
-fn gather_result(run: &mut RunResult, store: &Path) -> io::Result<()> {
+fn gather_result(run: &mut RunResult, store: &Path, harness: &Harness) -> io::Result<()> {
     if let RunOutcome::Completed(summary) = &mut run.outcome
-        && let Some(copy) = copy_if_reported(summary.directory.as_deref(), store)?
+        && let Some(directory) = &mut summary.directory
+        && directory.join(REPORT).is_file()
     {
-        summary.directory = Some(copy.clone());
+        let copy = copy_run(directory, store, harness)?;
         if let Some(report) = &mut summary.report {
-            refer_to(copy, report);
+            refer_to(&copy, &mut report.run);
         }
+        *directory = copy.directory;
+        run.command = copy.report.run.command;
     }
     Ok(())
 }
 
-fn copy_if_reported(directory: Option<&Path>, store: &Path) -> io::Result<Option<PathBuf>> {
-    match directory {
-        Some(directory) if directory.join(REPORT).is_file() => {
-            import_run(directory, store).map(Some)
+/// Copies the run in `original` into `store`, and returns the copy. The commands in its page and in
+/// its JUnit file then refer to `store`.
+fn copy_run(original: &Path, store: &Path, harness: &Harness) -> io::Result<Archive> {
+    let directory = import_run(original, store)?;
+    let mut copy = Archive::open(&directory).map_err(io::Error::other)?;
+    update_moved_run(&mut copy, &harness.program);
+
+    if directory != original {
+        let mut errors = render::junit(&copy);
+        if directory.join(REPORT).is_file() {
+            errors.extend(render::html(&copy));
         }
-        _ => Ok(None),
+        if let Some(error) = errors.pop() {
+            return Err(io::Error::other(error));
+        }
     }
+
+    // Opening has made the path absolute, but commands should name the store as the user did.
+    copy.directory = directory;
+    Ok(copy)
 }
 
-fn refer_to(directory: PathBuf, report: &mut Report) {
-    report.run.report = Some(directory.join(REPORT));
-    report.run.directory = Some(directory);
+fn refer_to(copy: &Archive, run: &mut RunInfo) {
+    run.command.clone_from(&copy.report.run.command);
+    run.report = run.report.as_ref().map(|_| copy.directory.join(REPORT));
+    run.directory = Some(copy.directory.clone());
 }

@@ -65,7 +65,7 @@ impl Relocation<'_> {
         }
     }
 
-    pub(super) fn move_report(&self, report: &mut Report) {
+    fn move_report(&self, report: &mut Report) {
         // Use the environment that the run recorded. The shard ran in another shell, so the
         // reproduce command has to set the variables that differ from those of this shell.
         let (harness, _) = stored_harness(report, self.harness);
