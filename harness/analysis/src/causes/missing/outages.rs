@@ -3,7 +3,6 @@
 use swelkie_checkers::{History, Nanos};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::FaultKind;
-use swelkie_protocol::Time;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::timestamp;
 
@@ -65,6 +64,12 @@ impl<'a> NodeOutages<'a> {
         let mut by_endpoint = Vec::new();
         for (node, name) in propagation.endpoints().iter().enumerate() {
             let starts = propagation.incarnations(node);
+            let mut kills: Vec<(Nanos, &FaultRecord)> = faults
+                .iter()
+                .filter_map(|fault| Some((fault.took_down(name.as_str())?.nanos(), fault)))
+                .collect();
+            kills.sort_by_key(|&(time, _)| time);
+
             let mut outages = Vec::new();
             for (index, &start) in starts.iter().enumerate() {
                 // The last incarnation ends in an outage only if the node stayed down.
@@ -74,16 +79,15 @@ impl<'a> NodeOutages<'a> {
                 }
 
                 // The first outage has no lower bound, because a fault can take a node down before
-                // its first `init` is delivered.
-                let lower_bound = (index > 0).then_some(start);
-                let kills = kills_between(faults, name.as_str(), lower_bound, restart);
-                let killed = kills
-                    .first()
-                    .and_then(|fault| fault.took_down(name.as_str()));
+                // its first `init` is delivered. The upper bound is inclusive because, without
+                // latency, a fault has the same time as the restart that follows it.
+                let first = kills.partition_point(|&(time, _)| index > 0 && time <= start);
+                let end = kills.partition_point(|&(time, _)| time <= restart.unwrap_or(Nanos::MAX));
+                let own = &kills[first..end];
                 outages.push(NodeOutage {
                     node,
-                    faults: kills,
-                    killed: killed.map(Time::nanos),
+                    faults: own.iter().map(|&(_, fault)| fault).collect(),
+                    killed: own.first().map(|&(time, _)| time),
                     restart,
                 });
             }
@@ -125,25 +129,4 @@ impl<'a> NodeOutages<'a> {
 fn stayed_down(history: &History, endpoint: usize) -> bool {
     let node = history.nodes.get(endpoint);
     node.is_some_and(|node| !node.checked)
-}
-
-/// Returns the faults that took `node` down later than `after`, and no later than `until`, earliest
-/// first. `until` is inclusive because, without latency, a fault has the same time as the restart
-/// that follows it.
-fn kills_between<'a>(
-    faults: &'a [FaultRecord],
-    node: &str,
-    after: Option<Nanos>,
-    until: Option<Nanos>,
-) -> Vec<&'a FaultRecord> {
-    let mut kills: Vec<&FaultRecord> = faults
-        .iter()
-        .filter(|fault| {
-            fault.took_down(node).map(Time::nanos).is_some_and(|time| {
-                after.is_none_or(|after| after < time) && until.is_none_or(|until| time <= until)
-            })
-        })
-        .collect();
-    kills.sort_by_key(|fault| fault.took_down(node));
-    kills
 }
