@@ -48,6 +48,8 @@ enum Event {
 pub(super) struct CatchUps {
     /// The events, sorted by the times at which they end.
     timeline: Vec<(Nanos, Event)>,
+    /// For each event, the earliest time at which it or a later one starts.
+    earliest_starts: Vec<Nanos>,
     /// The waits that have been added, each since the first event that it covers. A node that loses
     /// values has the same wait for many of them, and each would have to visit all later events.
     known: FxHashSet<Wait>,
@@ -70,8 +72,19 @@ impl CatchUps {
         }
         timeline.sort_by_key(|&(end, _)| end);
 
+        let mut earliest_starts = vec![0; timeline.len()];
+        let mut earliest = Nanos::MAX;
+        for (index, (end, event)) in timeline.iter().enumerate().rev() {
+            earliest = earliest.min(match event {
+                Event::Fault { .. } => *end,
+                Event::Blockage(blockage) => blockage.start,
+            });
+            earliest_starts[index] = earliest;
+        }
+
         CatchUps {
             timeline,
+            earliest_starts,
             known: FxHashSet::default(),
         }
     }
@@ -81,6 +94,9 @@ impl CatchUps {
         let (earliest, latest) = (wait.until.at_least, wait.until.upper());
         let first = self.timeline.partition_point(|&(end, _)| end < wait.since);
         let last = self.timeline.partition_point(|&(end, _)| end <= latest);
+        // Skip the events that start after the node has gone down, because they add no time. Each
+        // incarnation of a node that lacks a value would otherwise visit the rest of the run.
+        let last = self.earliest_starts[..last].partition_point(|&start| start < wait.down);
         if first >= last {
             return;
         }
