@@ -122,13 +122,7 @@ pub fn stored_spec(run: &Archive) -> RunSpec {
     let is_elsewhere =
         project.is_absolute() && std::env::current_dir().ok().as_ref() != Some(&project);
     if has_moved(run) {
-        // Keep commands short, unless relative paths are about to be resolved against the project.
-        let directory = if is_elsewhere {
-            &run.directory
-        } else {
-            relative_to_current_dir(&run.directory)
-        };
-        move_store(&mut spec, directory);
+        move_store(&mut spec, run, is_elsewhere);
     }
     if is_elsewhere {
         make_absolute(&mut spec, &project);
@@ -251,14 +245,19 @@ fn move_words(spec: &mut RunSpec, recorded: &Path, checkout: &Path) {
     }
 }
 
-/// Makes `spec` refer to the store that holds a run that has moved to `directory`, and to its input
-/// files.
-fn move_store(spec: &mut RunSpec, directory: &Path) {
+/// Makes `spec` refer to the store that holds a `run` that has been moved, and to its input files.
+/// The paths are relative to the current directory where possible, unless the project `is_elsewhere`.
+fn move_store(spec: &mut RunSpec, run: &Archive, is_elsewhere: bool) {
     // A run that was copied on its own is in no store, so further runs go to the default one.
-    let store = directory
-        .parent()
+    let parent = run.directory.parent();
+    let store = parent
         .filter(|parent| parent.ends_with(spec.workload()))
-        .and_then(Path::parent);
+        .and_then(Path::parent)
+        .map(|store| match relative_to_current_dir(store) {
+            _ if is_elsewhere => store,
+            relative if relative.as_os_str().is_empty() => Path::new("."),
+            relative => relative,
+        });
     let original_store = spec.store().to_owned();
     spec.store = store.map(Path::to_owned);
 

@@ -150,6 +150,13 @@ fn merged_failure_refers_to_the_downloaded_files() {
 }
 
 #[test]
+fn store_of_a_merge_may_be_the_current_directory() {
+    let project = download_shards("suite ci.toml --seed 1", 1);
+    let merged = project.run("merge artifacts --store .");
+    assert_eq!(project.run_printed(merged.fact("reproduce")).status, 1);
+}
+
+#[test]
 fn unconfirmed_failure_refers_to_the_downloaded_files() {
     let line = "hunt -w echo --builtin echo --node-count 1 --time-limit 1 --rate 5 --seed 1 \
                 --stress-count 1";
