@@ -80,7 +80,11 @@ fn table_says_if_its_share_leaves_out_values() {
         ("--nemesis kill --nemesis-interval 500ms", true),
     ] {
         let run = Project::new().run(&format!("{line} {faults}"));
-        assert_eq!(run.stdout.contains("not acknowledged"), has_note, "{run}");
+        assert_eq!(
+            run.stdout.contains("leaves out unanswered"),
+            has_note,
+            "{run}"
+        );
     }
 }
 

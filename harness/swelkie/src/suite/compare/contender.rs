@@ -179,8 +179,8 @@ impl<'a> Contender<'a> {
         self.sample.reach?.estimate()
     }
 
-    /// Returns `true` if [`Contender::reached_all`] leaves out some values, as it does those that a node
-    /// refused or never received during a fault.
+    /// Returns `true` if [`Contender::reached_all`] leaves out some values: those that got no answer,
+    /// and those that a node refused in a run with faults or loss.
     pub(super) fn has_uncounted_values(&self) -> bool {
         let attempted = self.sample.acknowledged.trials;
         self.sample

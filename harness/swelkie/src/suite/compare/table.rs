@@ -348,7 +348,7 @@ impl Ranking<'_> {
             );
         }
         if figures.contains(&Figure::Reach) && nodes.iter().any(Contender::has_uncounted_values) {
-            table.note("values that reached all: leaves out the values that were not acknowledged");
+            table.note("values that reached all: leaves out unanswered values, and refusals under faults or loss");
         }
         if nodes
             .iter()
