@@ -387,6 +387,7 @@ fn shard_leaves_the_answer_to_the_merge() {
         shard.stdout.starts_with("This is only one shard"),
         "{shard}"
     );
+    assert!(!shard.stdout.contains("beaten"), "{shard}");
     for partial in [shard, project.run("merge")] {
         for claim in ["The choice is", "winner"] {
             assert!(!partial.stdout.contains(claim), "{partial}");

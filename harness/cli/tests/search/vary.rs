@@ -86,6 +86,7 @@ fn answer_names_the_settings_that_no_other_beats() {
         marked.eq(["hub:down=400ms", "hub:down=20ms", "flood"]),
         "{comparison}"
     );
+    assert!(comparison.fact("flood-retry").starts_with("beaten"));
 }
 
 #[test]

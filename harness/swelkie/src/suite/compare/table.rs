@@ -10,7 +10,7 @@ use swelkie_report::parts::{Cell, MIN_NAME_WIDTH, Mark, Medium, Table};
 use textwrap::core::Word;
 use textwrap::{Options, WordSeparator};
 
-use super::choice::{Choice, Shortfall, cheapest};
+use super::choice::{Choice, Shortfall};
 use super::contender::{Contender, ContenderOutcome, Spread};
 use super::display::MAX_NAMED;
 use super::latency::{Latency, MAX, MEDIAN};
@@ -285,8 +285,8 @@ impl Ranking<'_> {
     /// Returns the cell that says whether `node` has won, or why it has not. If all cells are empty,
     /// the table has no such column.
     fn result(&self, node: &Contender, choice: &Choice, chosen: Option<&Contender>) -> Cell {
-        let best = chosen.or(cheapest(&choice.eligible, self.cost_metric()));
-        let is_beaten = best.is_some_and(|best| self.beats(best, node, choice));
+        let mut rivals = choice.eligible.iter();
+        let is_beaten = rivals.any(|rival| self.beats(rival, node, choice));
 
         let (text, mark) = match (node.outcome, choice.shortfall(node)) {
             (ContenderOutcome::Unknown, _) => ("UNKNOWN", Mark::Undecided),
@@ -299,6 +299,7 @@ impl Ranking<'_> {
             (_, Some(Shortfall::MissedLimit)) => ("missed limit", Mark::Missed),
             _ if node.is_winner() || node.is_among(chosen.as_slice()) => ("winner", Mark::Winner),
             (ContenderOutcome::LostValues, _) => ("lost values", Mark::Missed),
+            _ if self.is_shard => ("", Mark::Plain),
             // A single unbeaten contender is already plain from the conclusion.
             _ if node.is_among(&choice.unbeaten) && choice.unbeaten.len() > 1 => {
                 ("unbeaten", Mark::Winner)
