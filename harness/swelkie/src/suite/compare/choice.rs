@@ -146,7 +146,16 @@ pub(super) enum Shortfall {
     MissedLimit,
 }
 
-impl Choice<'_, '_> {
+impl<'a> Choice<'_, 'a> {
+    /// Iterates over the contenders that the choice must beat. Besides the eligible ones, those are
+    /// the ones that have lost too few values to be less reliable, and may only have been unlucky.
+    pub(super) fn rivals(&self) -> impl Iterator<Item = &Contender<'a>> {
+        self.reliable
+            .iter()
+            .copied()
+            .filter(|node| node.meets_limits)
+    }
+
     /// Returns `true` if a contender has no verdict, so that nothing is known about its standing.
     pub(super) fn is_open(&self) -> bool {
         let mut outcomes = self.nodes.iter().map(|node| node.outcome);
@@ -204,14 +213,9 @@ impl<'a> Ranking<'a> {
             return None;
         }
 
-        // A rival that has lost too few values to be less reliable may only have been unlucky. It
-        // cannot win, but the choice must beat it too.
-        let mut rivals = choice.reliable.clone();
-        rivals.retain(|node| node.meets_limits);
-
         let mut eligible = choice.eligible.iter().copied();
         let best = eligible.find(|node| {
-            let mut others = rivals.iter().filter(|rival| !rival.is_among(&[node]));
+            let mut others = choice.rivals().filter(|rival| !rival.is_among(&[node]));
             others.all(|rival| self.beats(node, rival, choice))
         });
         best.filter(|node| node.outcome == ContenderOutcome::Passed)

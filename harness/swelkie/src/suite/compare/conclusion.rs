@@ -250,7 +250,7 @@ impl Writer<'_> {
     }
 
     /// Says why nothing is recommended, unless the reason is that no contender beats the others.
-    fn explain_no_winner(&self) -> Option<String> {
+    fn explain_no_winner(&mut self) -> Option<String> {
         let ranking = self.ranking;
         let rejected = self.choice.rejected_count();
         let has_rivals = self.choice.nodes.len() > 1;
@@ -282,6 +282,10 @@ impl Writer<'_> {
                 return Some(format!("None of the {} met the limits.", self.contenders()));
             }
             None if self.choice.is_open() => "not all have a verdict".to_owned(),
+            None if self.may_be_luck() => {
+                self.has_ties = true;
+                "so few values were lost that it may have been chance".to_owned()
+            }
             None => return None,
             Some(node) if node.is_winner() => return None,
             Some(node) if !ranking.is_complete() || node.confirmation.is_some() => {
@@ -298,6 +302,21 @@ impl Writer<'_> {
             "contender"
         };
         Some(format!("No {noun} is recommended, because {reason}."))
+    }
+
+    /// Returns `true` if a contender that has lost a few values is beaten by no valid one.
+    fn may_be_luck(&self) -> bool {
+        let Writer {
+            ranking, choice, ..
+        } = self;
+        let mut lossy = choice
+            .rivals()
+            .filter(|node| !node.is_among(&choice.eligible));
+        !ranking.confirms_winner
+            && lossy.any(|node| {
+                let mut valid = choice.eligible.iter();
+                !valid.any(|rival| ranking.beats(rival, node, choice))
+            })
     }
 
     /// Returns the words for the contenders that the limits were applied to.
