@@ -2,7 +2,8 @@
 """A broadcast node with a flaw that a short test does not reveal.
 
 Usage: tiring.py FLAW. With `lose`, it keeps the values from 50 on to itself. With `crash`, it exits
-when it gets one of them. With `slow`, it is correct, but waits before it accepts a value.
+when it gets one of them. With `slow`, it is correct, but waits before it accepts a value. With
+`mute`, it ignores every odd value.
 """
 import json
 import sys
@@ -28,6 +29,8 @@ for line in sys.stdin:
         value = body["message"]
         if flaw == "crash" and value >= 50:
             sys.exit(1)
+        if flaw == "mute" and value % 2 == 1:
+            continue
         if flaw == "slow":
             time.sleep(0.25)
         values.add(value)

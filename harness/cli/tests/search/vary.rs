@@ -403,6 +403,16 @@ fn setting_that_loses_values_later_rules_out_no_other() {
 
 #[test]
 #[ignore = "slow"]
+fn setting_that_ignores_values_does_not_win_once_its_rival_has_failed() {
+    let (_, comparison) = sweep_of_flaws("crash,mute");
+    assert!(
+        comparison.stdout.starts_with("No setting is recommended"),
+        "{comparison}"
+    );
+}
+
+#[test]
+#[ignore = "slow"]
 fn crash_in_a_confirmation_fails_the_page_too() {
     let (project, comparison) = sweep_of_flaws("crash,slow");
     assert!(comparison.stdout.contains("  winner  "), "{comparison}");

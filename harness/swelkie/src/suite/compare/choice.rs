@@ -17,12 +17,6 @@ pub(super) fn most_reliable<'r, 'a>(nodes: &'r [Contender<'a>]) -> Vec<&'r Conte
     let mut remaining: Vec<&Contender> = nodes.iter().collect();
     remaining.retain(|node| node.outcome.is_comparable());
 
-    // Leave out those whose figures a further run has refuted, so that they rule out no rival.
-    remaining.retain(|node| {
-        node.later_failure()
-            .is_none_or(RunResult::has_only_limits_against_it)
-    });
-
     // The order matters. A contender that refuses values may lose none of the few that it accepts,
     // and would make the others look unreliable. One that replies at once and loses values must not
     // displace one that takes the time to deliver them.
@@ -34,7 +28,12 @@ pub(super) fn most_reliable<'r, 'a>(nodes: &'r [Contender<'a>]) -> Vec<&'r Conte
         let rivals = remaining.clone();
         remaining.retain(|node| {
             let mut rivals = rivals.iter();
-            !rivals.any(|rival| falls_short(&node.sample, &rival.sample))
+            let has_better_rival = rivals.any(|rival| falls_short(&node.sample, &rival.sample));
+
+            // A contender that has lost values or crashed in a further run leaves after the first
+            // step. It still shows that no value had to be refused, but its speed proves nothing.
+            let later = node.later_failure();
+            !has_better_rival && later.is_none_or(RunResult::has_only_limits_against_it)
         });
     }
     remaining
