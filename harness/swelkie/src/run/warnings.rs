@@ -102,16 +102,15 @@ pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warni
 /// variables of that shell which the program mentions.
 fn may_lack_variable(stderr: &str) -> bool {
     // A missing module, library or command is no sign, because a simulation inherits the search paths.
-    const SIGNS: [&str; 5] = [
-        "environ",
-        "notpresent",
-        "not set",
-        "unbound variable",
-        // The last frame of a failed lookup in Python's `os.environ`.
-        "in __getitem__",
-    ];
+    const SIGNS: [&str; 4] = ["environ", "notpresent", "not set", "unbound variable"];
 
-    if stderr.trim().is_empty() {
+    // The excerpt of a failed lookup in Python's `os.environ` has only this frame.
+    let mut frames = stderr
+        .lines()
+        .filter(|line| line.ends_with("in __getitem__"));
+    let has_failed_lookup =
+        frames.any(|line| line.contains("<frozen os>") || line.contains("/os.py"));
+    if has_failed_lookup || stderr.trim().is_empty() {
         return true;
     }
 
@@ -139,6 +138,10 @@ mod tests {
             ("node.sh: line 2: TOKEN: unbound variable", true),
             ("File \"<frozen os>\", line 679, in __getitem__", true),
             ("File \"<frozen os>\", line 225, in makedirs", false),
+            (
+                "File \"/lib/configparser.py\", line 979, in __getitem__",
+                false,
+            ),
             ("ModuleNotFoundError: No module named 'jsno'", false),
             ("UnboundLocalError: cannot access local variable", false),
             ("NameError: name 'MAX_SIZE' is not defined", false),
