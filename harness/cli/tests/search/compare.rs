@@ -372,8 +372,8 @@ fn contender_that_may_only_have_been_lucky_is_not_the_choice() {
                 --time-limit 1 --rate 40 --seed 3 --no-store";
     for limit in ["", "--assert net.servers.msgs-per-op<100"] {
         let run = Project::new().run(&format!("{line} {limit}"));
-        let expected = "No contender is recommended, because so few values were lost that it may \
-                        have been chance.\nflood reached all nodes";
+        let expected = "No contender is recommended, because sample:fanout=3 lost so few values \
+                        that it may be chance.\nflood reached all nodes";
         assert!(run.stdout.starts_with(expected), "{run}");
         assert!(run.fact("more runs").contains("--stress-count"), "{run}");
         assert!(run.stdout.contains("but lost more values (97"), "{run}");

@@ -282,9 +282,11 @@ impl Writer<'_> {
                 return Some(format!("None of the {} met the limits.", self.contenders()));
             }
             None if self.choice.is_open() => "not all have a verdict".to_owned(),
-            None if self.may_be_luck() => {
+            None if !ranking.confirms_winner
+                && let Some(name) = self.unlucky_rival() =>
+            {
                 self.has_ties = true;
-                "so few values were lost that it may have been chance".to_owned()
+                format!("{name} lost so few values that it may be chance")
             }
             None => return None,
             Some(node) if node.is_winner() => return None,
@@ -304,19 +306,15 @@ impl Writer<'_> {
         Some(format!("No {noun} is recommended, because {reason}."))
     }
 
-    /// Returns `true` if a contender that has lost a few values is beaten by no valid one.
-    fn may_be_luck(&self) -> bool {
-        let Writer {
-            ranking, choice, ..
-        } = self;
-        let mut lossy = choice
-            .rivals()
-            .filter(|node| !node.is_among(&choice.eligible));
-        !ranking.confirms_winner
-            && lossy.any(|node| {
-                let mut valid = choice.eligible.iter();
-                !valid.any(|rival| ranking.beats(rival, node, choice))
-            })
+    /// Returns the name of a contender that has lost a few values, and that no valid one beats.
+    fn unlucky_rival(&self) -> Option<String> {
+        let choice = self.choice;
+        let rival = choice.rivals().find(|node| {
+            let mut valid = choice.eligible.iter();
+            !node.is_among(&choice.eligible)
+                && !valid.any(|other| self.ranking.beats(other, node, choice))
+        })?;
+        Some(self.names(&[rival]))
     }
 
     /// Returns the words for the contenders that the limits were applied to.
