@@ -4,9 +4,11 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/wait.h>
@@ -55,6 +57,21 @@ static void send_to_n0(int count, int width) {
     fflush(stdout);
 }
 
+// Runs in the first process of a group, which is the last to die.
+static void lead_group(void) {
+    // An exit with a watch sleeps in the kernel for some milliseconds.
+    inotify_add_watch(inotify_init(), ".", IN_DELETE_SELF);
+    if MODE("own-group") {
+        pthread_create(&(pthread_t){0}, 0, release, 0);
+        usleep(1000);
+        kill(0, SIGKILL);
+    }
+    // The exit of process 1 of a namespace waits until the other processes have been collected.
+    if (MODE("namespace") && unshare(CLONE_NEWUSER | CLONE_NEWPID) == 0 && fork() == 0) {
+        if (fork() == 0) setsid();
+    }
+}
+
 static void kill_group(void) {
     sigset_t set;
     sigemptyset(&set);
@@ -64,12 +81,13 @@ static void kill_group(void) {
     pid_t group = 0;
     for (int count = 0; count < 3; count++) {
         pid_t child = fork();
+        if (child == 0 && group == 0) lead_group();
         if (child == 0) pause();
         if (group == 0) group = child;
         setpgid(child, group);
     }
-    usleep(100);
-    kill(-group, SIGKILL);
+    usleep(1000);
+    if (!MODE("own-group")) kill(-group, SIGKILL);
 
     siginfo_t info;
     sigwaitinfo(&set, &info);
@@ -101,7 +119,7 @@ static void work(void) {
         spin_once();
         for (time_t start = time(0); time(0) == start;) compute(10);
     }
-    if MODE("group") for (int count = 0; count < 3; count++) kill_group();
+    if (MODE("group") || MODE("own-group") || MODE("namespace")) kill_group();
     if (MODE("abandoned") && !released++ && fork() == 0) {
         pthread_create(&(pthread_t){0}, 0, compute_forever, 0);
         _exit(usleep(1000));

@@ -97,11 +97,15 @@ fn loop_that_reads_the_clock_is_not_parked() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn killed_children_are_reported_in_the_order_of_their_creation() {
-    let log = assert_ticks_have_no_effect("group");
-    assert_eq!(
-        log.matches("first").count(),
-        log.matches("first 0 ").count()
-    );
+    for mode in ["group", "own-group", "namespace"] {
+        let log = assert_ticks_have_no_effect(mode);
+        assert!(log.contains("first 0 "), "{mode}: {log}");
+        assert_eq!(
+            log.matches("first").count(),
+            log.matches("first 0 ").count(),
+            "{mode}: {log}"
+        );
+    }
 }
 
 #[test]

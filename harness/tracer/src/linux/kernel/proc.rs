@@ -94,6 +94,13 @@ pub(crate) fn is_zombie(process: Tid) -> bool {
     state(process) == Some('Z')
 }
 
+/// Iterates over the threads of a process.
+pub(crate) fn threads(process: Tid) -> impl Iterator<Item = Tid> {
+    let entries = fs::read_dir(format!("/proc/{process}/task"));
+    let entries = entries.into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
 /// Returns the name of a thread, which the program can set.
 pub(crate) fn thread_name(tid: Tid) -> String {
     read(tid, "comm").trim_end().to_owned()

@@ -132,38 +132,38 @@ pub(crate) enum WaitStatus {
     Event(Tid, StopReason),
     /// The [`WatchdogTimer`] interrupted the wait.
     Tick,
-    /// No tracees remain (`ECHILD`).
-    NoChildren,
 }
 
-/// Waits for any tracee to change state, or for the next watchdog tick.
-pub(crate) fn wait() -> WaitStatus {
-    match waitpid(-1, libc::__WALL | libc::__WNOTHREAD) {
-        Some((tid, event)) => WaitStatus::Event(tid, event),
-        None if Errno::last() == Errno::EINTR => WaitStatus::Tick,
-        None => WaitStatus::NoChildren,
-    }
-}
-
-/// Like [`wait`], but waits only for `tid`. This takes constant time since Linux 5.14, whereas
-/// [`wait`] makes the kernel inspect every tracee.
+/// Waits for the thread `tid` of `process` to change state, or for the next watchdog tick.
 ///
-/// If a tick finds that the thread cannot proceed, this checks the other tracees too. An exit or an
-/// `execve` may be waiting until the tracer has collected the other threads of its process.
-pub(crate) fn wait_expecting(tid: Tid) -> WaitStatus {
+/// If a tick finds that the thread cannot proceed, this checks the tracees that it may be waiting
+/// for. It leaves all others alone, because real time must not decide in which order parents learn
+/// of their children's exits. Waiting for one thread also takes constant time since Linux 5.14.
+pub(crate) fn wait(tid: Tid, process: Tid) -> WaitStatus {
     match waitpid(tid, libc::__WALL) {
         Some((_, event)) => WaitStatus::Event(tid, event),
         None if Errno::last() == Errno::EINTR => {
             if proc::is_running_or_stopped(tid) {
                 return WaitStatus::Tick;
             }
-            match waitpid(tid, libc::__WALL | libc::WNOHANG).or_else(try_wait) {
+
+            // An exit or an `execve` waits until the other threads of its process have been
+            // collected. The exit of PID 1 waits for all processes of its namespace.
+            let change = if proc::namespace_tid(process) == 1 {
+                try_wait()
+            } else {
+                proc::threads(process)
+                    .find_map(|thread| waitpid(thread, libc::__WALL | libc::WNOHANG))
+            };
+            match change {
                 Some((changed, event)) => WaitStatus::Event(changed, event),
                 None => WaitStatus::Tick,
             }
         }
         // The thread has taken over the PID of its process in `execve`.
-        None => wait(),
+        None if tid != process => wait(process, process),
+        // No exit status can be collected anymore, so treat the process as killed.
+        None => WaitStatus::Event(tid, StopReason::Exited(Exit::Signal(libc::SIGKILL))),
     }
 }
 
