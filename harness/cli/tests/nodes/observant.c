@@ -119,7 +119,9 @@ static void work(void) {
         spin_once();
         for (time_t start = time(0); time(0) == start;) compute(10);
     }
-    if (MODE("group") || MODE("own-group") || MODE("namespace")) kill_group();
+    if (MODE("group") || MODE("own-group") || MODE("namespace")) {
+        for (int count = 0; count < 3; count++) kill_group();
+    }
     if (MODE("abandoned") && !released++ && fork() == 0) {
         pthread_create(&(pthread_t){0}, 0, compute_forever, 0);
         _exit(usleep(1000));
