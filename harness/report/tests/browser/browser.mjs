@@ -6,6 +6,7 @@
 //     await report.close();                         // throws if there were problems
 //
 // One browser is launched per test file. It is $CHROMIUM if set, and otherwise Debian's Chromium.
+// A few tests also use Firefox, which is $FIREFOX if set, and otherwise the system's.
 
 import { after } from "node:test";
 import { existsSync, mkdirSync } from "node:fs";
@@ -24,6 +25,9 @@ const FLAGS = [
 const SHELL = "/usr/bin/chromium-headless-shell";
 const CHROMIUM = process.env.CHROMIUM ?? (existsSync(SHELL) ? SHELL : "/usr/bin/chromium");
 
+const ESR = "/usr/bin/firefox-esr";
+const FIREFOX = process.env.FIREFOX ?? (existsSync(ESR) ? ESR : "/usr/bin/firefox");
+
 // Chromium refuses to start its sandbox as root.
 const CAN_SANDBOX = process.getuid() !== 0;
 
@@ -37,6 +41,20 @@ export async function launch() {
 
 // Register the hook at the top level. In `launch`, it would run at the end of the calling test.
 after(async () => (await browser)?.close());
+
+/**
+ * Returns an empty page in Firefox, which is closed when the test of `context` ends. Puppeteer drives
+ * it, because Playwright needs a build of its own.
+ */
+export async function newFirefoxPage(context) {
+  const { default: puppeteer } = await import("puppeteer-core");
+  // Firefox starts slowly on a busy machine, so only the test as a whole has a time limit.
+  const firefox = await puppeteer.launch({ browser: "firefox", executablePath: FIREFOX, timeout: 0, defaultViewport: { width: 1280, height: 900 } });
+  context.after(() => firefox.close());
+  const page = await firefox.newPage();
+  page.setDefaultTimeout(0);
+  return page;
+}
 
 /**
  * Opens a file. Options other than `allow` and `hash` are passed to the Playwright context.

@@ -1,25 +1,13 @@
 // Tests a served report in Firefox, whose cookies, sandboxes and canvases differ from Chromium's.
-//
-// The browser is $FIREFOX if set, and otherwise the system's. Puppeteer drives it, because
-// Playwright needs a build of its own.
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { test } from "node:test";
-import puppeteer from "puppeteer-core";
-import { saveScreenshot } from "./browser.mjs";
+import { newFirefoxPage, saveScreenshot } from "./browser.mjs";
 import { serve, storeOf } from "./runs.mjs";
-
-const ESR = "/usr/bin/firefox-esr";
-const FIREFOX = process.env.FIREFOX ?? (existsSync(ESR) ? ESR : "/usr/bin/firefox");
 
 test("Firefox logs in, shows the timeline and reloads it", { timeout: 300000 }, async (context) => {
   const url = await serve(context, storeOf("lost"));
-  // Firefox starts slowly on a busy machine, so only the test as a whole has a time limit.
-  const browser = await puppeteer.launch({ browser: "firefox", executablePath: FIREFOX, timeout: 0, defaultViewport: { width: 1280, height: 900 } });
-  context.after(() => browser.close());
-  const page = await browser.newPage();
-  page.setDefaultTimeout(0);
+  const page = await newFirefoxPage(context);
   const errors = [];
   page.on("pageerror", (error) => errors.push(error));
   page.on("console", (line) => line.type() === "error" && errors.push(line.text()));
