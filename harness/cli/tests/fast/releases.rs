@@ -44,6 +44,13 @@ pub(super) fn runs(project: &Project) -> Vec<(String, Value)> {
     names.into_iter().map(with_results).collect()
 }
 
+/// Like [`runs`], without the runs of which only the results were kept.
+fn runs_with_records(project: &Project) -> Vec<(String, Value)> {
+    let mut runs = runs(project);
+    runs.retain(|(_, stored)| stored["run"]["records_discarded"] != true);
+    runs
+}
+
 fn read_json(project: &Project, path: &str) -> Value {
     serde_json::from_str(&project.read(path)).unwrap()
 }
@@ -96,7 +103,7 @@ fn results_of_runs_lose_nothing() {
 fn show_has_the_verdict_and_every_record() {
     for project in projects() {
         let list = project.run("show --list");
-        for (name, stored) in runs(&project) {
+        for (name, stored) in runs_with_records(&project) {
             assert!(list.stdout.contains(&name), "{name}: {list}");
 
             let summary = project.run(&format!("show {name}"));
@@ -126,7 +133,7 @@ fn show_has_the_verdict_and_every_record() {
 #[test]
 fn report_omits_nothing() {
     for project in projects() {
-        for (name, _) in runs(&project) {
+        for (name, _) in runs_with_records(&project) {
             let run = project.run(&format!("report {name}"));
             assert_eq!((run.status, &*run.stderr), (0, ""), "{name}");
 
@@ -143,10 +150,23 @@ fn report_omits_nothing() {
 }
 
 #[test]
+fn show_prints_a_stored_comparison_again() {
+    let mut projects = projects();
+    projects.retain(|project| project.path("store/suite/compare-1").exists());
+    assert!(!projects.is_empty());
+
+    for project in projects {
+        let printed = project.read("store/suite/compare-1/printed.txt");
+        let (_heading, output) = printed.split_once('\n').unwrap();
+        assert_eq!(project.run("show store/suite/compare-1").stdout, output);
+    }
+}
+
+#[test]
 fn shards_merge_as_they_did() {
     for project in projects() {
-        // Release 0.1.0 had no baselines, which the shards of `cost` use.
-        let kinds = ["suite", "hunt", "lab", "cost"].into_iter();
+        // The earlier recordings lack some kinds of shard.
+        let kinds = ["suite", "hunt", "lab", "cost", "compare", "tuning", "sweep"].into_iter();
         for kind in kinds.filter(|kind| project.path("shards").join(kind).exists()) {
             let merged = project.run(&format!("merge shards/{kind} --store merged --json"));
             let mut expected = read_json(&project, &format!("merged-{kind}.json"));
@@ -192,16 +212,25 @@ fn baselines_still_judge_a_node() {
     assert!(!projects.is_empty());
 
     for project in projects {
-        // The stable latency has a different upper end now, so that limit needs a new baseline.
+        // The stable latency has had another upper end since version 2 of the metrics, so that limit
+        // needs a new baseline if the stored one is older.
         let command = "suite cost.toml --no-store --baseline baseline.json";
-        let outdated = project.run(command);
-        assert_eq!(outdated.status, 2, "{outdated}");
-        assert!(outdated.stdout.contains("--save-baseline"), "{outdated}");
+        let is_outdated = !project
+            .read("baseline.json")
+            .contains(r#""metrics_version": 2"#);
+        let run = project.run(command);
+        assert_eq!(run.status, if is_outdated { 2 } else { 0 }, "{run}");
+        assert_eq!(run.stdout.contains("--save-baseline"), is_outdated, "{run}");
 
         let suite = project.read("cost.toml");
         let limit = r#""broadcast.stable-latency.max <= baseline + 100ms","#;
         project.write("cost.toml", &suite.replace(limit, ""));
-        let command = &format!("{command} --recovery-frequent");
+        let recovery = if is_outdated {
+            "--recovery-frequent"
+        } else {
+            ""
+        };
+        let command = &format!("{command} {recovery}");
         let unchanged = project.run(command);
         assert_eq!(unchanged.status, 0, "{unchanged}");
 
@@ -232,7 +261,7 @@ fn saved_baselines_still_judge_a_node() {
 fn replay_is_identical_or_names_the_rule_that_has_changed() {
     let mut explained = 0;
     for project in projects() {
-        for (name, stored) in runs(&project) {
+        for (name, stored) in runs_with_records(&project) {
             let spec = &stored["spec"];
             if spec["sim"] != true || spec["builtin"].is_null() {
                 continue;
