@@ -200,9 +200,15 @@ fn edited_copy_of_an_input_is_kept_beside_the_restored_one() {
 #[test]
 fn options_that_the_jvm_announces_are_not_stored() {
     let project = Project::new();
-    let announce = r#"echo "Picked up JAVA_TOOL_OPTIONS: $JAVA_TOOL_OPTIONS" >&2"#;
-    project.write_script("node", &format!("{announce}; echo oops >&2; exit 1"));
-    let line = split_words("test -w echo --bin ./node --node-count 1");
+    // The pauses make it likely that Swelkie reads each piece separately.
+    let announce = r#"
+        for piece in 'Picked up JAVA' '_TOOL_OPTIONS: -Da=' "${JAVA_TOOL_OPTIONS#-Da=}"; do
+            printf %s "$piece" >&2
+            sleep 0.1
+        done
+        printf '\noops\n' >&2"#;
+    project.write_script("node", &format!("{announce}; exit 1"));
+    let line = split_words("test -w echo --bin ./node --node-count 1 --init-timeout 60");
     let mut test = command(project.root(), &line);
     let output = test
         .env("JAVA_TOOL_OPTIONS", "-Da=hunter2\n-Db=hunter2")

@@ -1,38 +1,109 @@
 //! Keeps secrets from the environment out of the stored logs.
 
-use std::borrow::Cow;
+use std::collections::VecDeque;
 use std::env;
 
-use memchr::{memchr, memmem};
+use memchr::memchr;
+
+/// The text before the name of a variable that the JVM announces.
+const PREFIX: &str = "Picked up ";
 
 /// The variables whose values the JVM prints on stderr when it starts.
 const ANNOUNCED: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"];
 
-/// Removes the value from each line such as `Picked up JAVA_TOOL_OPTIONS: VALUE`. The JVM writes the
-/// name and the value at once, so they are in the same `chunk`.
-pub(super) fn redact(chunk: &[u8]) -> Cow<'_, [u8]> {
-    const PREFIX: &str = "Picked up ";
+/// The length of [`PREFIX`] and the longest name together.
+const MAX_ANNOUNCEMENT_LEN: usize = PREFIX.len() + ANNOUNCED[0].len();
 
-    let mut redacted = Vec::new();
-    let mut rest = chunk;
-    while let Some(start) = memmem::find(rest, PREFIX.as_bytes()) {
-        let (before, after) = rest.split_at(start + PREFIX.len());
-        redacted.extend_from_slice(before);
-        rest = after;
+/// A filter for one stream, which removes `: VALUE` from each line such as
+/// `Picked up JAVA_TOOL_OPTIONS: VALUE`.
+///
+/// The line may be split anywhere, because the C library writes it in pieces. The filter holds
+/// nothing back, since only what precedes a byte decides whether that byte is kept.
+#[derive(Default)]
+pub(super) struct Redactor {
+    /// The last bytes that were kept, which may be the start of an announcement.
+    recent: Vec<u8>,
+    /// While a value is being removed, what is left of the value in Swelkie's own environment.
+    value: Option<VecDeque<u8>>,
+}
+
+impl Redactor {
+    /// Returns what is kept of the next `chunk` of the stream.
+    pub(super) fn redact(&mut self, chunk: &[u8]) -> Vec<u8> {
+        let mut kept = std::mem::take(&mut self.recent);
+        let start = kept.len();
+
+        let mut rest = self.skip_value(chunk);
+        while let Some(colon) = memchr(b':', rest) {
+            kept.extend_from_slice(&rest[..colon]);
+            match announced_variable(&kept) {
+                Some(name) => {
+                    let value = env::var_os(name).unwrap_or_default();
+                    self.value = Some([b" ", value.as_encoded_bytes()].concat().into());
+                }
+                None => kept.push(b':'),
+            }
+            rest = self.skip_value(&rest[colon + 1..]);
+        }
+        kept.extend_from_slice(rest);
+
+        self.recent = kept[kept.len().saturating_sub(MAX_ANNOUNCEMENT_LEN)..].to_vec();
+        kept.split_off(start)
+    }
+
+    /// Returns `text` from the end of the current value on, or all of it if there is no such value.
+    fn skip_value<'a>(&mut self, text: &'a [u8]) -> &'a [u8] {
+        let Some(expected) = &mut self.value else {
+            return text;
+        };
+
+        // Stop at the first newline that is not a part of the expected value. That value may have
+        // several lines, but a wrapper may also have set another one.
+        for (index, &byte) in text.iter().enumerate() {
+            if expected.pop_front() == Some(byte) {
+                continue;
+            }
+            expected.clear();
+            if byte == b'\n' {
+                self.value = None;
+                return &text[index..];
+            }
+        }
+        &[]
+    }
+}
+
+/// Returns the name of the variable whose announcement `text` ends with, if any.
+fn announced_variable(text: &[u8]) -> Option<&'static str> {
+    ANNOUNCED.into_iter().find(|name| {
+        let before = text.strip_suffix(name.as_bytes());
+        before.is_some_and(|before| before.ends_with(PREFIX.as_bytes()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn value_is_removed_wherever_the_line_is_split() {
         for name in ANNOUNCED {
-            if let Some(text) = rest.strip_prefix(format!("{name}: ").as_bytes()) {
-                redacted.extend_from_slice(name.as_bytes());
-                // The value may have several lines. A wrapper may also have set another one.
-                let value = env::var_os(name).unwrap_or_default();
-                let text = text.strip_prefix(value.as_encoded_bytes()).unwrap_or(text);
-                rest = &text[memchr(b'\n', text).unwrap_or(text.len())..];
+            let log = format!("a: b\nNOTE: Picked up {name}: -Dpassword=x:y\nPicked up: c");
+            let expected = format!("a: b\nNOTE: Picked up {name}\nPicked up: c");
+            for size in 1..=log.len() {
+                let mut redactor = Redactor::default();
+                let chunks = log.as_bytes().chunks(size);
+                let kept: Vec<u8> = chunks.flat_map(|chunk| redactor.redact(chunk)).collect();
+                assert_eq!(String::from_utf8_lossy(&kept), expected, "{size}");
             }
         }
     }
 
-    if redacted.is_empty() {
-        return Cow::Borrowed(chunk);
+    #[test]
+    fn other_text_is_not_held_back() {
+        let mut redactor = Redactor::default();
+        for chunk in ["Picked", " up JAVA_TOOL", "BOX: 1\n"] {
+            assert_eq!(redactor.redact(chunk.as_bytes()), chunk.as_bytes());
+        }
     }
-    redacted.extend_from_slice(rest);
-    Cow::Owned(redacted)
 }

@@ -15,7 +15,7 @@ use super::crash::{self, Activity};
 use super::excerpt::{excerpt, truncate_log, without_passing_assertions};
 use super::logs::{LogBatch, LogLines, Stream};
 use super::panics::PanicFinder;
-use super::secrets::redact;
+use super::secrets::Redactor;
 
 /// The minimum number of trailing bytes kept in memory.
 const TAIL_LEN: usize = 32 << 10;
@@ -29,6 +29,10 @@ pub(crate) struct StderrLog {
     panic: PanicFinder,
     lines: LogLines,
     activity: Activity,
+    /// The filters of [`StderrLog::write`] and [`StderrLog::lines`]. Each has its own, because a
+    /// simulation writes several chunks before it asks for their lines.
+    file_redactor: Redactor,
+    line_redactor: Redactor,
 }
 
 impl StderrLog {
@@ -51,6 +55,8 @@ impl StderrLog {
             panic: PanicFinder::default(),
             lines: LogLines::new(Stream::Stderr),
             activity: Activity::default(),
+            file_redactor: Redactor::default(),
+            line_redactor: Redactor::default(),
         }
     }
 
@@ -58,16 +64,19 @@ impl StderrLog {
         &self.path
     }
 
-    /// Discards the tail and panic of the previous incarnation.
+    /// Discards the tail and panic of the previous incarnation, which may have died in the middle of
+    /// a secret.
     pub(crate) fn start_incarnation(&mut self) {
         self.tail.clear();
         self.panic = PanicFinder::default();
+        self.file_redactor = Redactor::default();
+        self.line_redactor = Redactor::default();
     }
 
     /// Appends a chunk to the log. The file is reopened for each chunk, so that a large cluster
     /// does not need one more file descriptor per node.
     pub(crate) fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
-        let chunk = &*redact(chunk);
+        let chunk = &*self.file_redactor.redact(chunk);
         self.panic.feed(chunk);
         self.tail.extend_from_slice(chunk);
         // Truncating after every chunk would cost more than reading the chunk.
@@ -98,7 +107,7 @@ impl StderrLog {
     /// Returns the lines that a chunk completes, whether or not the log file is full.
     pub(crate) fn lines(&mut self, now: Time, chunk: &[u8]) -> LogBatch {
         self.activity.record_log(now, chunk);
-        self.lines.feed(&redact(chunk))
+        self.lines.feed(&self.line_redactor.redact(chunk))
     }
 
     /// Records that the node has sent something. This suggests that it has carried on after the
