@@ -73,7 +73,8 @@ const DESCRIPTIONS: &[Description] = &[
     new("ops.rate", MetricKind::Number),
     new("ops.refused", MetricKind::Share)
         .better(Direction::Lower)
-        .label("refused requests"),
+        .label("refused requests")
+        .since(3),
     new("availability", MetricKind::Share)
         .better(Direction::Higher)
         .label("successful operations"),

@@ -17,7 +17,7 @@ pub use descriptions::{
 
 /// The version of the rules by which runs are measured. Results record it, and those that lack it
 /// have version 0.
-pub const METRICS_VERSION: u32 = 2;
+pub const METRICS_VERSION: u32 = 3;
 
 /// The suffix of the median of a distribution.
 pub const MEDIAN: &str = "p50";

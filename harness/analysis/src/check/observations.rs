@@ -82,7 +82,7 @@ impl Observations {
         metrics::set(run, &blame, &mut found.metrics);
         let ignored = unanswered::find(run);
         unanswered::set_metric(run, &ignored, &mut found);
-        refusals::set_metric(run, &mut found);
+        refusals::set_metric(run, &ignored, &mut found);
 
         let mut untested = Vec::from_iter(no_survivor(run));
         untested.extend(stopped_early(run));

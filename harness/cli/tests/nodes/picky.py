@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A correct broadcast node that accepts only every fourth value from its clients.
 
-It refuses the other values. With the arguments `only N`, it refuses only the value N.
+It refuses the other values. With the arguments `only N`, it refuses only the value N. With
+`silently`, it does not reply to the values that it refuses.
 """
 import json
 import sys
@@ -32,6 +33,8 @@ for line in sys.stdin:
             for peer in peers:
                 gossip = {"type": "gossip", "message": body["message"]}
                 print(json.dumps({"src": node, "dest": peer, "body": gossip}))
+        elif sys.argv[1:2] == ["silently"]:
+            continue
         else:
             reply = {"type": "error", "code": 11}
 

@@ -384,14 +384,20 @@ fn new_symptom_is_explained_and_gets_advice_only_on_its_own() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn refused_broadcasts_fail_an_added_test() {
+fn refused_or_ignored_broadcasts_fail_an_added_test() {
     let project = Project::new();
     project.write("picky.py", include_str!("../nodes/picky.py"));
-    let run = project.run(
-        "suite glomers/3b --only '3b burst' --sim --seed 1 --no-store --bin python3 -- picky.py",
-    );
-    assert_eq!(run.status, 1, "{run}");
-    assert!(run.stdout.contains("ops.refused"), "{run}");
+    for (mode, example) in [
+        ("", "the nodes answered"),
+        ("silently", "the nodes never answered"),
+    ] {
+        let run = project.run(&format!(
+            "suite glomers/3b --only '3b burst' --sim --seed 1 --no-store --bin python3 -- picky.py {mode}",
+        ));
+        assert_eq!(run.status, 1, "{run}");
+        assert!(run.stdout.contains("ops.refused"), "{run}");
+        assert!(run.stdout.contains(example), "{run}");
+    }
 }
 
 #[test]

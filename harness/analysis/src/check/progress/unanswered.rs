@@ -42,8 +42,8 @@ pub(crate) struct Ignored {
     node: usize,
     /// The type of the requests, such as `send`.
     kind: &'static str,
-    /// The number of such requests that timed out before the first possible loss.
-    count: usize,
+    /// The operations whose request of this type timed out before the first possible loss.
+    pub operations: Vec<usize>,
     /// The number of such requests before the first possible loss, whether answered or not.
     total: usize,
     /// `true` if the node answered some request of this type, at any time.
@@ -56,7 +56,7 @@ pub(crate) struct Ignored {
 
 impl Ignored {
     fn is_never_answering(&self) -> bool {
-        !self.has_answered && self.count >= MIN_UNSERVED
+        !self.has_answered && self.operations.len() >= MIN_UNSERVED
     }
 }
 
@@ -143,7 +143,7 @@ pub(crate) fn find(run: &FinishedRun) -> Vec<Ignored> {
             found.push(Ignored {
                 node,
                 kind,
-                count: ignored.len(),
+                operations: ignored.iter().map(|each| each.operation).collect(),
                 total: requests.iter().filter(|each| each.sent < until).count(),
                 has_answered,
                 may_have_lacked_leader: while_working.is_none(),
@@ -426,7 +426,7 @@ pub(crate) fn warning(run: &FinishedRun, found: &[Ignored], verdict: &Verdict) -
         })
         .collect();
     // The most frequent case comes first. The sort is stable, so ties keep the order of the nodes.
-    cases.sort_by_key(|each| std::cmp::Reverse(each.count));
+    cases.sort_by_key(|each| std::cmp::Reverse(each.operations.len()));
     let (first, others) = cases.split_first()?;
 
     let mut text = describe(run, first) + ".";
@@ -470,7 +470,7 @@ fn describe(run: &FinishedRun, ignored: &Ignored) -> String {
         None => name.to_string(),
     };
     let kind = short(ignored.kind);
-    let count = grouped(ignored.count as u64);
+    let count = grouped(ignored.operations.len() as u64);
     let total = grouped(ignored.total as u64);
     let noun = if ignored.total == 1 {
         "request"
