@@ -326,7 +326,7 @@ impl RunSpec {
     }
 
     /// Gives the nodes only a short time to exit, unless the user has chosen one. Many nodes never exit
-    /// by themselves, and would use up the whole timeout in each of the many runs of a search.
+    /// by themselves, and would use up the whole timeout in each of the lab's many runs.
     pub fn shorten_shutdown(&mut self) {
         if self.has_processes() {
             self.shutdown_timeout

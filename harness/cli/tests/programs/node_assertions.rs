@@ -141,6 +141,16 @@ fn replay_waits_as_long_for_the_exit_as_its_run_did() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn hunt_waits_as_long_for_the_exit_as_a_test_does() {
+    let directory = tempfile::tempdir().unwrap();
+    let hunt = "hunt --node-count 1 --stress-count 1 --fail-fast --budget 1m --no-report";
+    let (status, stdout) = run_command(directory.path(), hunt, "shutdown");
+    assert_eq!(status, Some(1), "{stdout}");
+    assert!(stdout.contains("clean shutdown"), "{stdout}");
+}
+
+#[test]
 fn failure_counts_without_log_file() {
     let directory = tempfile::tempdir().unwrap();
     let (status, stdout) = run_command(directory.path(), "test --no-store --node-count 1", "two");

@@ -114,7 +114,6 @@ impl Hunt {
         }
         let mut spec = spec.clone();
         spec.sim.get_or_insert(true);
-        spec.shorten_shutdown();
         // Keep the clients going after a violation. If a stale read stopped them, the run could not
         // show that data is lost later.
         spec.run_to_end = Some(true);
