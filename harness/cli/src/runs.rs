@@ -13,7 +13,7 @@ use swelkie_protocol::text::list;
 use swelkie_report::serve::{newest_page, page_in};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{SummaryWriter, safe};
-use swelkie_store::archive::{self, Archive, StoredRun};
+use swelkie_store::archive::{self, Archive};
 
 use super::error::{bail_usage, usage_error};
 use super::{environment, terminal};
@@ -124,18 +124,28 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
         return Ok(latest);
     }
 
-    // A store that was downloaded from CI has no `latest` link. Choose the newest run that did not
-    // pass, or else the newest run. After a test with many seeds, the link would point to a failed
-    // run too.
+    // A store that was downloaded from CI has no `latest` link. Choose as a suite does for that
+    // link: a run that failed, or else the worst run of a limit that refers to the baseline.
     let names = run_names(store).unwrap_or_default();
-    let has_failed = |run: &StoredRun| {
-        run.archive.as_ref().is_ok_and(|archive| {
-            let report = &archive.report;
-            report.run.skipped.is_none() && report.exit_status != ExitStatus::Success
-        })
-    };
-    let runs = || archive::newest_first(store, &names);
-    match runs().find(has_failed).or_else(|| runs().next()) {
+    let mut failed = None;
+    let mut worst = None;
+    for run in archive::newest_first(store, &names) {
+        let Ok(Archive { report, .. }) = &run.archive else {
+            continue;
+        };
+        let has_passed = report.exit_status == ExitStatus::Success;
+        if report.run.skipped.is_none() && !report.run.as_expected.unwrap_or(has_passed) {
+            failed = Some(run);
+            break;
+        }
+        let mut tests = report.baseline.iter().flat_map(|changes| &changes.tests);
+        if tests.any(|test| test.unmet_limits().next().is_some()) {
+            worst.get_or_insert(run);
+        }
+    }
+
+    let newest = || archive::newest_first(store, &names).next();
+    match failed.or(worst).or_else(newest) {
         Some(run) => Ok(run.directory),
         None if is_run(&latest) => Ok(latest),
         None => bail_usage!(

@@ -112,3 +112,33 @@ fn recorded_variables_are_named_and_reproduced() {
         assert!(reproduce.contains("--env RUBYOPT=-rtheirs"), "{run}");
     }
 }
+
+#[test]
+fn artifact_of_a_failed_gate_stands_for_the_worst_run() {
+    let project = Project::new();
+    project.write(
+        "gate.toml",
+        r#"
+        defaults = { workload = "broadcast", sim = true, node-count = 2, time-limit = "1s" }
+        test = [
+            { name = "cost", seeds = 3, assert = ["net.servers.msgs-per-op <= baseline"] },
+            { name = "bug", builtin = "broken-never-gossip", expect = "invalid" },
+        ]
+        "#,
+    );
+    let suite = project.read("gate.toml");
+    let with_node = |node| suite.replace("seeds = 3", &format!("seeds = 3, builtin = '{node}'"));
+    project.write("gate.toml", &with_node("flood"));
+    project.run("suite gate.toml --seed 1 --no-store --save-baseline old.json");
+    project.write("gate.toml", &with_node("flood-retry"));
+    let gate = project.run("suite gate.toml --no-report --baseline old.json");
+    assert_eq!(gate.status, 1, "{gate}");
+
+    let linked = project.run("show --json").json();
+    assert!(linked["baseline"].is_object(), "{linked}");
+    for link in ["store/latest", "store/broadcast/latest"] {
+        fs::remove_file(project.path(link)).unwrap();
+    }
+    assert_eq!(project.run("show --json").json()["spec"], linked["spec"]);
+    assert!(project.run("replay").stdout.contains("Identical"));
+}
