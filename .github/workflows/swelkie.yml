@@ -148,8 +148,6 @@ jobs:
 
       - name: Test the nodes
         working-directory: ${{ inputs.directory }}
-        # With several shards, the merge decides the verdict.
-        continue-on-error: ${{ inputs.shards > 1 }}
         env:
           ARGUMENTS: ${{ inputs.arguments }}
           SHARD: ${{ matrix.shard }}
@@ -165,7 +163,15 @@ jobs:
           eval "set -- $ARGUMENTS"
           command=$1
           shift
-          "$RUNNER_TEMP/swelkie" "$command" "${flags[@]}" "$@"
+          status=0
+          "$RUNNER_TEMP/swelkie" "$command" "${flags[@]}" "$@" || status=$?
+
+          # With several shards, the merge decides the verdict, which is a status up to 2. A higher
+          # status means that this shard could not do its work.
+          if [ "$SHARDS" -gt 1 ] && [ "$status" -le 2 ]; then
+              status=0
+          fi
+          exit "$status"
 
       - name: Upload the stored runs
         if: failure() || (always() && inputs.shards > 1)

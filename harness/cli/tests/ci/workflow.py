@@ -154,11 +154,16 @@ with tempfile.TemporaryDirectory() as temporary:
     upload(guide, "Upload the results", checkout, temp / "guide-artifact")
     reproduce(temp / "guide-artifact", log="")
 
+    # A shard that cannot start fails its own job.
+    gate = "suite ../ci.toml --baseline missing.json"
+    unstarted = run("Test the nodes", checkout / "sub", ARGUMENTS=gate, **{**env, "SHARDS": "2"})
+    assert unstarted.returncode == 254, unstarted
+
     hunt = "hunt -w broadcast --builtin flood --seed 1 --stress-count 1"
     for shard in ("1", "2"):
         shutil.rmtree(store)
         sharded = run("Test the nodes", checkout / "sub", ARGUMENTS=hunt, **{**env, "SHARD": shard, "SHARDS": "2"})
-        assert sharded.returncode == 1 and "::error" not in sharded.stdout, sharded
+        assert sharded.returncode == 0 and "::error" not in sharded.stdout, sharded
         upload(workflow, "Upload the stored runs", checkout, home / f"swelkie-shards/swelkie-shard-{shard}")
     merged = run("Merge the results", home, **env)
     assert merged.returncode == 1 and "::error" in merged.stdout, merged
