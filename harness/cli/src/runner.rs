@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
-    self, Baseline, Ranking, Results, RunResult, Seeds, SuiteBudget, SuiteKind, SuiteLimits,
-    SuiteState, TestCase, TestResults, Watcher,
+    self, Baseline, Ranking, Results, RunOutcome, RunResult, Seeds, SuiteBudget, SuiteKind,
+    SuiteLimits, SuiteState, TestCase, TestResults, Watcher,
 };
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_checkers::Validity;
@@ -31,7 +31,7 @@ use swelkie_store::report::SuiteTest;
 use swelkie_store::store;
 
 use crate::arguments::RunnerArguments;
-use crate::error::usage_error;
+use crate::error::{bail_usage, usage_error};
 use crate::plan::format_plan;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
@@ -244,6 +244,13 @@ impl<'a> Runner<'a> {
                 shard.runs.clone_from(&runs);
             }
             self.end_shard(record);
+        }
+
+        // If no run could be made, as with an unwritable store, the error is all there is to say.
+        if runs.iter().all(|run| run.summary().is_none())
+            && let Some(run) = runs.iter().find(|run| is_usage_error(run))
+        {
+            bail_usage!("{}", run.description());
         }
         Ok(runs)
     }
@@ -506,6 +513,17 @@ impl<'a> PageSlot<'a> {
     }
 }
 
+/// Returns `true` if `run` could not be executed, for a reason that the user can fix.
+fn is_usage_error(run: &RunResult) -> bool {
+    matches!(
+        run.outcome,
+        RunOutcome::Error {
+            exit_status: ExitStatus::Usage,
+            ..
+        }
+    )
+}
+
 /// Warns that a page could not be written. Reports never change an exit status.
 pub(crate) fn warn_about_page(store: &Path, error: &io::Error) {
     terminal::warn(&format!(
@@ -576,7 +594,10 @@ impl IncrementalReport<'_> {
 
 impl Watcher for IncrementalReport<'_> {
     fn on_run_finished(&mut self, _: &TestCase, run: &RunResult) {
-        self.pending.push(run.clone());
+        // Leave a usage error to the end of the command, which reports it once for all jobs.
+        if !is_usage_error(run) {
+            self.pending.push(run.clone());
+        }
     }
 
     fn on_line(&mut self, line: &str) {

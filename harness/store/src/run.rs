@@ -44,7 +44,10 @@ pub enum RunError {
     /// The specification is invalid.
     #[error(transparent)]
     Usage(#[from] UsageError),
-    /// The harness failed, for example because the disk is full.
+    /// The directory or the files of the run cannot be created.
+    #[error(transparent)]
+    Store(io::Error),
+    /// The harness failed, for example because it could not start a process.
     #[error("swelkie failed: {0}")]
     Failed(io::Error),
     /// A program has changed since an earlier run of the same command, so the run was discarded.
@@ -58,7 +61,7 @@ impl RunError {
     #[must_use]
     pub fn exit_status(&self) -> ExitStatus {
         match self {
-            RunError::Usage(_) => ExitStatus::Usage,
+            RunError::Usage(_) | RunError::Store(_) => ExitStatus::Usage,
             RunError::Failed(_) => ExitStatus::Internal,
             RunError::ProgramChanged(_) => ExitStatus::Inconclusive,
         }

@@ -24,6 +24,7 @@ use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;
+use crate::error::usage_error;
 use crate::flags::{STRESS_COUNT, TestFlags, hide_defaults, list_only};
 use crate::progress::hunt_opening_line;
 use crate::reporter::Reporter;
@@ -161,7 +162,7 @@ fn run_and_report(
 
     // Check the store now. Otherwise an unwritable store would be noticed only at the first
     // finding.
-    ensure_writable(spec.store())?;
+    ensure_writable(spec.store()).map_err(usage_error)?;
 
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     environment::warn_about_dropped([&spec], harness);

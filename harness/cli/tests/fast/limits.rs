@@ -101,7 +101,7 @@ fn descriptor_exhaustion_leaves_no_temporary_files() {
     let directory = tempfile::tempdir().expect("a directory");
     let output = run_with_ulimit(directory.path(), "-n 9", "--builtin flood --no-store");
     let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(255), "{printed}");
+    assert_eq!(output.status.code(), Some(254), "{printed}");
     assert!(printed.contains("Too many open files"), "{printed}");
     let leftover_files = std::fs::read_dir(directory.path())
         .expect("list the directory")

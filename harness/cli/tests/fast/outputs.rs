@@ -252,3 +252,21 @@ fn replaced_table_and_baseline_are_kept_unless_nothing_is_stored() {
         assert!(copies.any(|copy| fs::read_to_string(copy.unwrap().path()).unwrap() == edited));
     }
 }
+
+#[test]
+fn store_that_cannot_be_written_is_one_usage_error() {
+    let project = Project::new();
+    project.write("file", "A store cannot be below a file.");
+    for command in [
+        TEST,
+        &format!("{TEST} --stress-count 5 --keep failed"),
+        COMPARE,
+        "suite glomers/1 --sim --builtin echo",
+        "hunt -w echo --builtin echo",
+    ] {
+        let run = project.run(&format!("{command} -q --store file/store"));
+        assert_eq!((run.status, &*run.stdout), (254, ""), "{command}: {run}");
+        assert_eq!(run.stderr.lines().count(), 1, "{command}: {run}");
+        assert!(run.stderr.contains("file/store"), "{command}: {run}");
+    }
+}

@@ -179,7 +179,9 @@ impl Investigator<'_> {
             return Ok(());
         }
 
-        let regression_test = self.save_test(&group.failure, &shrunk.original, &path)?;
+        let regression_test = self
+            .save_test(&group.failure, &shrunk.original, &path)
+            .map_err(RunError::Store)?;
         let (report, symptoms) = self.store(group, &shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
             (self.unstored_report(&shrunk), BTreeMap::new())

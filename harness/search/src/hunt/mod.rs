@@ -245,7 +245,8 @@ impl Hunt {
 
         let groups = groups::merge(tally.groups);
         if !groups.is_empty() {
-            let directory = create_hunt_directory(self.spec.store(), self.spec.seed().0)?;
+            let directory = create_hunt_directory(self.spec.store(), self.spec.seed().0)
+                .map_err(RunError::Store)?;
             let investigator = Investigator {
                 swarm,
                 stages: &self.stages,

@@ -190,7 +190,7 @@ pub fn shrink(
     if !run.directory.join(MINIMIZED).exists() {
         let file = relative_to_current_dir(run.directory).join(REGRESSION_TEST);
         let saved = save_regression_test(&original, run.cause, &file, &run.project, runner);
-        regression_test = Some(saved.map_err(RunError::from)?);
+        regression_test = Some(saved.map_err(RunError::Store)?);
     }
 
     let (mut shrunk, error) = Shrunk::find(original, trials);

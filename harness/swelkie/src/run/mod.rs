@@ -94,7 +94,8 @@ impl Plan {
         info!(workload = spec.workload(), sim = spec.sim(), "run started");
 
         resolved.harness.build.start_run(&resolved);
-        let (mut files, mut report) = RunFiles::create(&resolved, SystemTime::now())?;
+        let (mut files, mut report) =
+            RunFiles::create(&resolved, SystemTime::now()).map_err(RunError::Store)?;
         // The store moves to the thread that executes the run, and never comes back if a signal
         // makes us abandon that thread. Keep a second handle here, to write the results in that
         // case.
@@ -152,7 +153,9 @@ impl Plan {
             &resolved,
             &files.store,
         ));
-        files.close(&mut report, &schedule, &mut execution.store_warnings)?;
+        files
+            .close(&mut report, &schedule, &mut execution.store_warnings)
+            .map_err(RunError::Store)?;
         record_execution(&mut report, &resolved, execution);
         if report.run.events.total > MAX_EVENTS_RENDERED_AFTER_SIGNAL
             && report.exit_status.is_interrupted()
@@ -175,7 +178,8 @@ impl Plan {
         let wall_time = Duration::from_secs_f64(trial.run.wall_s);
         let stopwatch = now.checked_sub(wall_time).unwrap_or(now);
 
-        let (mut files, placeholder) = RunFiles::create(&self.resolved, SystemTime::now())?;
+        let (mut files, placeholder) =
+            RunFiles::create(&self.resolved, SystemTime::now()).map_err(RunError::Store)?;
         let mut report = files.adopt(placeholder, trial)?;
         files.publish(&mut report, stopwatch);
         Ok(report)

@@ -1,4 +1,5 @@
-//! Cancellation of a suite or a run by a signal, an exhausted budget or a changed program.
+//! Cancellation of a suite or a run by a signal, an exhausted budget or an error that every
+//! further run would have too.
 
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -11,8 +12,8 @@ use super::{SuiteLimits, TestCase};
 #[derive(Clone, Copy)]
 pub(crate) struct Cancellation<'a> {
     pub limits: &'a SuiteLimits<'a>,
-    /// The description of the change to a program that has ended the suite, if any.
-    pub change: &'a OnceLock<String>,
+    /// The error that has ended the suite, if any: a changed program, or an unwritable store.
+    pub error: &'a OnceLock<String>,
     budget: Option<Duration>,
     start: Instant,
 }
@@ -21,12 +22,12 @@ impl<'a> Cancellation<'a> {
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub(crate) fn start(
         limits: &'a SuiteLimits<'a>,
-        change: &'a OnceLock<String>,
+        error: &'a OnceLock<String>,
         budget: Option<Duration>,
     ) -> Cancellation<'a> {
         Cancellation {
             limits,
-            change,
+            error,
             budget,
             start: Instant::now(),
         }
@@ -42,8 +43,8 @@ impl<'a> Cancellation<'a> {
         if let Some(signal) = (self.limits.stop)() {
             return Some(format!("the suite was interrupted (signal {signal})"));
         }
-        if let Some(change) = self.change.get() {
-            return Some(change.clone());
+        if let Some(error) = self.error.get() {
+            return Some(error.clone());
         }
         let budget = exact_duration(self.exhausted_budget()?);
         Some(format!("the suite's budget of {budget} was exhausted"))
@@ -54,7 +55,7 @@ impl<'a> Cancellation<'a> {
         if let Some(signal) = (self.limits.stop)() {
             return Some(signal);
         }
-        let must_stop = self.change.get().is_some() || self.exhausted_budget().is_some();
+        let must_stop = self.error.get().is_some() || self.exhausted_budget().is_some();
         must_stop.then_some(SIGTERM)
     }
 }

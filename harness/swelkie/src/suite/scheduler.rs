@@ -115,12 +115,12 @@ pub fn run_suite(
     watcher: &mut dyn Watcher,
 ) -> Vec<RunResult> {
     let kept_reports: Vec<AtomicU64> = tests.iter().map(|_| AtomicU64::new(0)).collect();
-    let change = OnceLock::new();
+    let error = OnceLock::new();
     let mut scheduler = Scheduler {
         tests,
         limits,
         group: Vec::new(),
-        cancellation: Cancellation::start(limits, &change, None),
+        cancellation: Cancellation::start(limits, &error, None),
         kept_reports: &kept_reports,
         watcher,
         runs: tests.iter().map(|_| None).collect(),
@@ -165,7 +165,7 @@ impl Scheduler<'_> {
     /// Runs the tests of `group` to completion, or until their `budget` is exhausted.
     fn run_group(&mut self, group: Vec<usize>, budget: Option<Duration>) {
         self.group = group;
-        self.cancellation = Cancellation::start(self.limits, self.cancellation.change, budget);
+        self.cancellation = Cancellation::start(self.limits, self.cancellation.error, budget);
         // Forget that an earlier group has exhausted its budget. A signal is noticed again.
         let has_failed_fast = self.limits.fail_fast && self.failed > 0;
         if !has_failed_fast {

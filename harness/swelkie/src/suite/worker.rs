@@ -135,13 +135,18 @@ impl Worker<'_, '_> {
             Ok(Ok(report)) if is_canceled(&report) => self.canceled(report, job),
             Ok(Ok(report)) => RunOutcome::Completed(Box::new(self.summarize(report, job.test))),
             Ok(Err(error @ RunError::ProgramChanged(_))) => {
-                let reason = self.cancellation.change.get_or_init(|| error.to_string());
+                let reason = self.cancellation.error.get_or_init(|| error.to_string());
                 RunOutcome::Skipped(reason.clone())
             }
-            Ok(Err(error)) => RunOutcome::Error {
-                reason: error.to_string(),
-                exit_status: error.exit_status(),
-            },
+            Ok(Err(error)) => {
+                if let RunError::Store(_) = error {
+                    self.cancellation.error.get_or_init(|| error.to_string());
+                }
+                RunOutcome::Error {
+                    reason: error.to_string(),
+                    exit_status: error.exit_status(),
+                }
+            }
             Err(panic) => RunOutcome::Error {
                 reason: format!("swelkie failed: {}", panic_message(&*panic)),
                 exit_status: ExitStatus::Internal,
