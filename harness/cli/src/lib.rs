@@ -218,6 +218,7 @@ impl Cli {
         let mut definition = maelstrom::adapt(Cli::definition(registry), &arguments[0]);
         let arguments = &with_help_flag(&definition, arguments);
         flags::reject_dashes(&definition, arguments)?;
+        flags::reject_split_lists(&definition, arguments)?;
         let matches = definition
             .try_get_matches_from_mut(arguments)
             .map_err(|error| flags::explain_unknown_argument(error, &definition, arguments))?;

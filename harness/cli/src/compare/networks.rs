@@ -13,7 +13,7 @@ use swelkie_spec::Key;
 
 use crate::error::usage_error;
 use crate::flags::validate;
-use crate::value_list;
+use crate::value_list::{self, ValueList};
 
 /// The options that take a list.
 const KEYS: [Key; 5] = [
@@ -45,7 +45,8 @@ impl Args for NetworkFlags {
 
 impl FromArgMatches for NetworkFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<NetworkFlags, clap::Error> {
-        let given = KEYS.map(|key| Some((key, matches.get_one(key.name()).cloned()?)));
+        let given =
+            KEYS.map(|key| Some((key, matches.get_one::<ValueList>(key.name())?.0.clone())));
         Ok(NetworkFlags(given.into_iter().flatten().collect()))
     }
 
@@ -55,14 +56,16 @@ impl FromArgMatches for NetworkFlags {
     }
 }
 
-fn parse_list(key: Key, text: OsString) -> Result<Vec<OsString>, String> {
+fn parse_list(key: Key, text: OsString) -> Result<ValueList, String> {
     // A single value may be the name of a file, which need not be valid UTF-8.
-    let values = match &value_list::split(key, &text.to_string_lossy())?[..] {
-        [_] => vec![text],
-        several => several.iter().map(OsString::from).collect(),
-    };
+    let ValueList(mut values) = value_list::split(Some(key), &text.to_string_lossy())?;
+    if values.len() == 1 {
+        values = vec![text];
+    }
+
     let values = values.into_iter().map(|value| validate(key, value));
-    values.try_collect().map_err(|error| error.to_string())
+    let values = values.try_collect().map_err(|error| error.to_string())?;
+    Ok(ValueList(values))
 }
 
 impl NetworkFlags {

@@ -11,6 +11,8 @@ use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
 use swelkie_spec::Key;
 
+use crate::value_list;
+
 /// The options that some commands lack, or spell differently. Each entry has the name
 /// that was typed, the option that the command may have instead, and an example of its value.
 const COUNTERPARTS: [(&str, &str, &str); 9] = [
@@ -149,6 +151,20 @@ pub(crate) fn reject_dashes(
             );
             return Err(clap::Error::raw(ErrorKind::UnknownArgument, message));
         }
+    }
+    Ok(())
+}
+
+/// Rejects a list of conditions that is spread over several words.
+///
+/// This check precedes parsing, where the second word could be taken for the name of a suite.
+pub(crate) fn reject_split_lists(
+    definition: &Command,
+    arguments: &[OsString],
+) -> Result<(), clap::Error> {
+    for option in options(definition, arguments) {
+        value_list::check_one_word(option, own_arguments(arguments))
+            .map_err(|message| clap::Error::raw(ErrorKind::InvalidValue, message))?;
     }
     Ok(())
 }
@@ -347,6 +363,30 @@ mod tests {
         ] {
             let error = check(line).expect_err(line);
             assert!(error.contains(help), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn list_in_several_words_is_shown_as_one() {
+        for command in ["compare", "lab threshold --builtin sample --vary fanout"] {
+            for (words, list) in [
+                ("--node-count 5 25", "--node-count 5,25"),
+                ("--node-count 5, 25 -q", "--node-count 5,25"),
+                ("--node-count=5 , 25,50", "--node-count 5,25,50"),
+                ("--node-count 5 -q --node-count=25", "--node-count 5,25"),
+                ("--loss 0% 20%", "--loss 0%,20%"),
+            ] {
+                let error = check(&format!("{command} {words}")).expect_err(words);
+                assert!(error.contains(&format!("write `{list}`")), "{error}");
+            }
+            let error = check(&format!("{command} --node-count 5,050")).unwrap_err();
+            assert!(error.contains("write one thousand as 1000"), "{error}");
+        }
+
+        let error = check("compare --topology grid line").unwrap_err();
+        assert!(error.contains("--topology grid,line"), "{error}");
+        for suite in ["glomers/3d", "3d.toml", "-- 25"] {
+            assert_eq!(check(&format!("compare --node-count 5 {suite}")), Ok(()));
         }
     }
 

@@ -19,7 +19,7 @@ use swelkie_spec::{Form, Key, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, list_only};
 pub(crate) use misread::{
-    explain_unknown_argument, passed_to_nodes, reject_dashes, stray_word_help,
+    explain_unknown_argument, passed_to_nodes, reject_dashes, reject_split_lists, stray_word_help,
 };
 pub(crate) use repetition::overridden;
 

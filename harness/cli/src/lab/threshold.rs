@@ -16,8 +16,9 @@ use swelkie_spec::Key;
 
 use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, curves, execute};
+use crate::environment;
 use crate::error::{bail_usage, usage_error};
-use crate::{environment, value_list};
+use crate::value_list::{self, ValueList};
 
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -55,12 +56,12 @@ pub(crate) struct ThresholdArguments {
     args: Vec<OsString>,
     /// Call a setting enough if this share of the broadcast values reaches all nodes. Separate
     /// several targets with commas [default: 99%,99.9%; with --bin: 99%]
-    #[arg(long, value_name = "P", value_delimiter = ',')]
-    target: Vec<String>,
+    #[arg(long, value_name = "P", value_parser = |text: &str| value_list::split(None, text))]
+    target: Option<ValueList>,
     /// Use a cluster of this many nodes. Separate several sizes with commas [default:
     /// 5,10,25,100,1000; with --bin: 10]
-    #[arg(long, value_name = "N", value_delimiter = ',')]
-    node_count: Vec<String>,
+    #[arg(long, value_name = "N", value_parser = |text: &str| value_list::split(Some(Key::NodeCount), text))]
+    node_count: Option<ValueList>,
     /// Test each setting with up to this many broadcasts, however long that takes. A program gets 100
     /// broadcasts per run, so 5000 allows 50 runs [default: stop after a fixed amount of work]
     #[arg(long, value_name = "N")]
@@ -77,9 +78,8 @@ pub(crate) struct ThresholdArguments {
     #[arg(long)]
     latency: Option<String>,
     /// Drop this share of the messages. Separate several shares with commas [default: 0%]
-    #[arg(long, value_parser = |text: &str| value_list::split(Key::Loss, text))]
-    // The full path keeps clap from taking each flag for one element of the list.
-    loss: Option<std::vec::Vec<String>>,
+    #[arg(long, value_parser = |text: &str| value_list::split(Some(Key::Loss), text))]
+    loss: Option<ValueList>,
     /// Broadcast this many values per second in each run of a program
     #[arg(
         long,
@@ -277,8 +277,9 @@ impl ThresholdArguments {
             Some(_) => (&["10"], &["0.99"]),
             None => (&["5", "10", "25", "100", "1000"], &["0.99", "0.999"]),
         };
-        let or_default = |given: &[String], default: &[&str]| {
-            Values::new(given).or_else(|| Values::new(default.iter().copied()))
+        let or_default = |given: &Option<ValueList>, default: &[&str]| match given {
+            Some(list) => Values::new(list.texts()),
+            None => Values::new(default.iter().copied()),
         };
 
         SearchBlock {
@@ -288,7 +289,7 @@ impl ThresholdArguments {
                 nodes: or_default(&self.node_count, nodes),
                 topology: Values::new(&self.topology),
                 latency: Values::new(&self.latency),
-                loss: Values::new(self.loss.iter().flatten()),
+                loss: or_default(&self.loss, &[]),
                 ..Block::default()
             },
             target: or_default(&self.target, targets).expect("there are default targets"),
