@@ -148,6 +148,7 @@ pub use config::{
     RecoveryKind,
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
+pub use heavy_logging::HeavyLogging;
 pub use heavy_traffic::{BusyLink, HeavyTraffic};
 pub use io::{Exit, ExitReport, Input, Observation, Output, ProcessInput};
 pub use journal::{Journal, Omitted};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use swelkie::RunSpec;
 use swelkie_engine::storm::REMEDY;
-use swelkie_engine::{HeavyTraffic, Progress, Stage};
+use swelkie_engine::{HeavyLogging, HeavyTraffic, Progress, Stage};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{exact_duration, percent, short_duration};
@@ -100,11 +100,11 @@ impl SlownessNotes {
             self.has_shown_traffic = true;
             print(&traffic_note(traffic, test));
         }
-        if let Some(share) = progress.heavy_logging
+        if let Some(logging) = &progress.heavy_logging
             && !self.has_shown_stderr
         {
             self.has_shown_stderr = true;
-            print(&stderr_note(share, test));
+            print(&stderr_note(logging, test));
         }
     }
 }
@@ -117,16 +117,18 @@ fn name_test(test: Option<&str>) -> String {
     }
 }
 
-/// Formats the note about a slow simulation in which this `share` of the system calls were writes to
-/// stderr. The note does not blame the writes, because the nodes may also compute a lot.
-fn stderr_note(share: f64, test: Option<&str>) -> String {
+/// Formats the note about a slow simulation in which most system calls were writes to stderr. The
+/// note does not blame the writes, because the nodes may also compute a lot.
+fn stderr_note(logging: &HeavyLogging, test: Option<&str>) -> String {
     format!(
         "note: {}{} of the simulated system calls have been writes to stderr so far\n      \
-         Each system call takes time to simulate.\n\
-         help: log less, or format each line before you write it\n      \
-         In Rust, replace `dbg!(&x)` with `let line = format!(\"{{x:?}}\"); eprintln!(\"{{line}}\");`.",
+         The last line from {} was:\n      \
+         {}\n\
+         help: if your node is not stuck in a loop, log less, or format each line before you write it",
         name_test(test),
-        percent(share),
+        percent(logging.share),
+        logging.process,
+        excerpt(&logging.last_line, MAX_QUOTED_MESSAGE),
     )
 }
 
@@ -309,13 +311,18 @@ mod tests {
     }
 
     #[test]
-    fn stderr_note_has_the_share() {
-        insta::assert_snapshot!(stderr_note(0.875, Some("3b")), @r#"
+    fn stderr_note_has_the_share_and_the_last_line() {
+        let logging = HeavyLogging {
+            share: 0.875,
+            process: "n1".to_owned(),
+            last_line: b"retrying: no such method".to_vec(),
+        };
+        insta::assert_snapshot!(stderr_note(&logging, Some("3b")), @r"
         note: in `3b`, 88% of the simulated system calls have been writes to stderr so far
-              Each system call takes time to simulate.
-        help: log less, or format each line before you write it
-              In Rust, replace `dbg!(&x)` with `let line = format!("{x:?}"); eprintln!("{line}");`.
-        "#);
+              The last line from n1 was:
+              retrying: no such method
+        help: if your node is not stuck in a loop, log less, or format each line before you write it
+        ");
     }
 
     #[test]

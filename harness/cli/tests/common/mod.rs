@@ -383,7 +383,7 @@ fn is_sign_of_life(line: &str) -> bool {
 /// simulation depend on the machine too.
 pub(crate) fn text(bytes: &[u8]) -> String {
     let traffic_note = r"(?m)^note: .*the nodes have sent .* so far\n.*\n.*\n(help: .*\n.*\n)?";
-    let stderr_note = r"(?m)^note: .* have been writes to stderr so far\n.*\nhelp: .*\n.*\n";
+    let stderr_note = r"(?m)^note: .* have been writes to stderr so far\n.*\n.*\nhelp: .*\n";
     regex_lite::Regex::new(&format!("{traffic_note}|{stderr_note}"))
         .expect("a regular expression")
         .replace_all(&String::from_utf8_lossy(bytes), "")

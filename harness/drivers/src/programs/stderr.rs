@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use memchr::memrchr;
 use swelkie_engine::journal::MAX_LOG_SIZE;
 use swelkie_engine::{Exit, ExitReport, LoggedPanic};
 use swelkie_protocol::Time;
@@ -125,6 +126,13 @@ impl StderrLog {
     /// Returns the last line of an incarnation, if that line lacks a newline.
     pub(crate) fn last_line(&mut self) -> LogBatch {
         self.lines.finish()
+    }
+
+    /// Returns the last complete line that is not blank, or the first line if that is incomplete.
+    pub(crate) fn last_written_line(&self) -> &[u8] {
+        let end = memrchr(b'\n', &self.tail).unwrap_or(self.tail.len());
+        let lines = self.tail[..end].trim_ascii_end();
+        &lines[memrchr(b'\n', lines).map_or(0, |newline| newline + 1)..]
     }
 
     /// Returns the first panic or stack trace of this incarnation.

@@ -216,6 +216,8 @@ impl Driver<'_> {
             self.log_error
                 .get_or_insert(Error::from_write(log.path(), error));
         }
+        self.engine
+            .record_last_log(process_id, log.last_written_line());
     }
 
     /// Appends a process's new system calls to `nodes/<name>.calls.log`.
