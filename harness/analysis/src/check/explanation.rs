@@ -140,7 +140,7 @@ fn describe(
         }
     }
     if anomaly.kind == AnomalyKind::NoProgress && !anomaly.from_checker {
-        add_hang_evidence(run, journal, &mut anomaly);
+        add_hang_evidence(run, journal, ruling, &mut anomaly);
     }
     if anomaly.kind == AnomalyKind::Interrupted
         && !anomaly.from_checker
@@ -178,6 +178,9 @@ fn add_stall_evidence(
     node: usize,
     anomaly: &mut Anomaly,
 ) {
+    if let Some(text) = hangs::describe_ended_silence(anomaly, node, run) {
+        anomaly.text = text;
+    }
     if let Some(faults) = hangs::describe_faults(anomaly, node, run) {
         let _ = write!(anomaly.text, ". {faults}");
     }
@@ -203,7 +206,12 @@ fn add_stall_evidence(
 
 /// Adds the stacks of one node to the anomaly `no-progress`, if no attempt at the stalled requests
 /// got a reply. The nodes usually run the same code, so they tend to hang in the same place.
-fn add_hang_evidence(run: &FinishedRun, journal: &JournalAnalysis, anomaly: &mut Anomaly) {
+fn add_hang_evidence(
+    run: &FinishedRun,
+    journal: &JournalAnalysis,
+    ruling: &Ruling,
+    anomaly: &mut Anomaly,
+) {
     let Some(hang) = run
         .progress
         .as_ref()
@@ -211,7 +219,12 @@ fn add_hang_evidence(run: &FinishedRun, journal: &JournalAnalysis, anomaly: &mut
     else {
         return;
     };
-    let mut nodes = hang.nodes.iter();
+
+    // Leave out a node whose own anomaly shows its stacks.
+    let mut nodes = hang.nodes.iter().filter(|&&node| {
+        let mut anomalies = ruling.reasons.iter().map(|each| each.anomaly);
+        !anomalies.any(|each| hangs::is_hang(each) && each.node == Some(node))
+    });
     if let Some((&node, stacks)) = nodes.find_map(|node| journal.stacks.get_key_value(node)) {
         let name = &run.nodes[node];
         let heading =

@@ -76,6 +76,15 @@ impl<'a> Ruling<'a> {
             _ => true,
         });
 
+        // The progress phase has waited for longer than the workload did. If it has found a stall,
+        // remove the doubts about whether a node was silent for long enough.
+        let mut kinds = reasons.iter().map(|each| &each.anomaly.kind);
+        if kinds.any(|kind| *kind == AnomalyKind::NoProgress) {
+            reasons.retain(|each| {
+                each.anomaly.kind != AnomalyKind::Unresponsive || !each.anomaly.inconclusive
+            });
+        }
+
         // If a node has `stopped-answering`, which names the request that it ignores, remove the
         // vaguer anomalies about that node's silence.
         let stuck = assessments.iter().find(|each| {

@@ -7,7 +7,8 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{PATIENCE, Run, report_json, runtimes, text, with_enough_time};
+use crate::common::project::Project;
+use crate::common::{PATIENCE, Run, quoted_node, report_json, runtimes, text, with_enough_time};
 
 /// A script that runs its arguments as a child process.
 const WRAPPER: [&str; 4] = ["/bin/sh", "-c", "\"$@\"; exit $?", "wrapper"];
@@ -194,4 +195,32 @@ fn unknown_runtime_is_not_signaled() {
     assert_eq!(report.anomalies[0].kind, "unresponsive");
     assert!(!report.anomalies[0].text.contains("stacks"));
     assert_eq!(text(&run.bytes("nodes/n0.stderr.log")), "");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn partial_hang_is_told_once_and_without_doubt() {
+    let project = Project::new();
+    let texts = |node: &str, flags: &str| {
+        let node = quoted_node(node);
+        let run = project.run(&format!(
+            "test --sim --seed 1 --node-count 1 --no-store --json --bin {node} {flags}"
+        ));
+        let text = run.json()["anomalies"].to_string();
+        assert!(text.contains("no-progress"), "{text}");
+        assert!(!text.contains("too soon"), "{text}");
+        assert!(!text.contains("stopped answering"), "{text}");
+        assert_eq!(text.matches("innermost call first").count(), 1, "{text}");
+        text
+    };
+
+    texts(
+        "locked_log.py",
+        "-w kafka --rate 100 --concurrency 2n --time-limit 2 -- 1",
+    );
+    let text = texts(
+        "stalling.py",
+        "-w g-set --time-limit 3 -- --out 1 9999 --only read --silent",
+    );
+    assert!(text.contains("until it answered `add`"), "{text}");
 }

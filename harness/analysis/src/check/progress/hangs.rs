@@ -4,10 +4,11 @@
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Operation, liveness};
+use swelkie_checkers::{Anomaly, AnomalyKind, Operation, Phase, liveness};
 use swelkie_engine::{FaultRecord, FinishedRun, UnreadInput};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::counted;
+use swelkie_protocol::text::{counted, short};
+use swelkie_workloads::progress::is_success;
 
 use crate::faults::format_faults;
 
@@ -29,6 +30,38 @@ pub fn is_hang(anomaly: &Anomaly) -> bool {
         anomaly.kind,
         AnomalyKind::Unresponsive | AnomalyKind::StoppedAnswering
     )
+}
+
+/// Returns a new text for an `unresponsive` anomaly, if its `node` has served a request of the progress
+/// phase. The checker does not see that reply, and would say that the node has stopped answering.
+pub(crate) fn describe_ended_silence(
+    anomaly: &Anomaly,
+    node: usize,
+    run: &FinishedRun,
+) -> Option<String> {
+    let history = &run.history;
+    if anomaly.kind != AnomalyKind::Unresponsive
+        || liveness::ignored_request(history, node).is_some()
+    {
+        return None;
+    }
+
+    let first = history.operation(*anomaly.operations.first()?);
+    let (_, served) = super::requests(run).find(|(_, probe)| {
+        probe.node == node
+            && probe.phase == Phase::Progress
+            && probe.invoked > first.invoked
+            && is_success(probe, &*run.workload)
+    })?;
+    let [first_kind, served_kind] =
+        [first, served].map(|operation| short(run.workload.requests(operation).main));
+    Some(format!(
+        "{} left the `{first_kind}` at {} and the requests after it unanswered, until it answered \
+         `{served_kind}` at {}",
+        run.nodes[node],
+        Time(first.invoked),
+        Time(served.end_time()),
+    ))
 }
 
 /// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
