@@ -836,3 +836,15 @@ fn run_without_a_verdict_is_not_a_failure() {
     assert_eq!(test["counts"]["failed"], 2);
     assert!(test["failure_rate"]["estimate"].is_null(), "{test}");
 }
+
+#[test]
+fn first_line_does_not_count_the_runs_that_fail_fast_has_skipped() {
+    let project = common::project::Project::new();
+    project.write(
+        "suite.toml",
+        "test = [{ name = 'a', workload = 'echo', builtin = 'broken-echo-garbles', sim = true, seeds = 12 }]",
+    );
+    let run = project.run("suite suite.toml --seed 1 --fail-fast --no-store");
+    let first_line = run.stdout.lines().next().unwrap();
+    assert!(first_line.contains("a failed ("), "{run}");
+}

@@ -117,8 +117,10 @@ fn name_tests(results: &Results, tests: &[&TestResults], mark: Mark) -> String {
             )
         }
         (true, _) => format!("{} of {runs} {predicate}", grouped(count)),
-        (false, 1..) if counts.total() > 1 => {
-            format!("{name} {predicate} in {} of {runs}", grouped(count))
+        // Leave out the runs that were skipped, which would make a certain failure look rare.
+        (false, 1..) if counts.completed() > 1 => {
+            let made = counted(counts.completed(), "run", "runs");
+            format!("{name} {predicate} in {} of {made}", grouped(count))
         }
         (false, _) => format!("{name} {predicate}"),
     }
