@@ -19,7 +19,7 @@ use swelkie_engine::{IncarnationId, ProcessId};
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 
 use crate::platform;
-use crate::programs::StderrLog;
+use crate::programs::{StderrLog, redact};
 use crate::supervisor::{ProcessEvent, Spawn, Supervisor};
 
 /// The number of bytes of a checker's stdout that are kept.
@@ -299,7 +299,7 @@ impl<'a> Process<'a> {
         Ok(CheckerOutput {
             name: self.checker.name.clone(),
             end,
-            stdout: String::from_utf8_lossy(&self.stdout).into_owned(),
+            stdout: String::from_utf8_lossy(&redact(&self.stdout)).into_owned(),
             stderr_tail: self.stderr.tail_excerpt(),
             ends_in_trace: self.stderr.ends_in_trace(),
         })

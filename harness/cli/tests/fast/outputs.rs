@@ -229,6 +229,23 @@ fn options_that_the_jvm_announces_are_not_stored() {
 }
 
 #[test]
+fn options_that_the_jvm_announces_on_stdout_are_not_stored() {
+    let project = Project::new();
+    project.write_script(
+        "java",
+        "echo 'Picked up JAVA_TOOL_OPTIONS: hunter2'; exit 1",
+    );
+    for test in [
+        "test -w echo --bin ./java",
+        &format!("{TEST} --checker ./java"),
+    ] {
+        let run = project.run(&format!("{test} --node-count 1 --json"));
+        assert!(run.stdout.contains("JAVA_TOOL_OPTIONS"), "{run}");
+        assert!(!run.stdout.contains("hunter2"), "{run}");
+    }
+}
+
+#[test]
 fn replaced_table_and_baseline_are_kept_unless_nothing_is_stored() {
     for command in [
         format!("{COMPARE} --csv"),

@@ -47,7 +47,8 @@ impl Fragment {
 /// Returns the input that reports a line on a process's stdout.
 pub(crate) fn line_input(id: IncarnationId, line: Result<Bytes, Fragment>) -> Input {
     let event = match line {
-        Ok(line) => ProcessInput::Line(line),
+        Ok(line) if line.starts_with(b"{") => ProcessInput::Line(line),
+        Ok(line) => ProcessInput::Line(super::redact(&line).into()),
         Err(fragment) => ProcessInput::DiscardedLine {
             prefix: fragment.prefix,
             len: fragment.len,

@@ -73,6 +73,12 @@ impl Redactor {
     }
 }
 
+/// Returns a complete `text` from stdout without the announced values. A script may have redirected
+/// the JVM's stderr there, and the results quote output that is not what they expect.
+pub(crate) fn redact(text: &[u8]) -> Vec<u8> {
+    Redactor::default().redact(text)
+}
+
 /// Returns the name of the variable whose announcement `text` ends with, if any.
 fn announced_variable(text: &[u8]) -> Option<&'static str> {
     ANNOUNCED.into_iter().find(|name| {
