@@ -250,10 +250,7 @@ fn final_polls_tell_a_loss_from_a_hang_and_from_a_slow_node() {
     assert_eq!(hang.validity, Validity::Invalid, "{:?}", hang.anomalies);
     assert_eq!(hang.anomalies[0].kind, "unresponsive");
     let evidence = &hang.anomalies[0].text;
-    assert!(
-        evidence.contains("unanswered was `poll` at 1.0"),
-        "{evidence}"
-    );
+    assert!(evidence.contains("left the `poll` at 1.0"), "{evidence}");
 
     let slow = read_late_log("is-slow");
     assert_eq!(slow.validity, Validity::Unknown, "{:?}", slow.anomalies);

@@ -4,12 +4,12 @@
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Operation, Phase, liveness};
+use swelkie_checkers::{Anomaly, AnomalyKind, Operation, Outcome, Phase, liveness};
 use swelkie_engine::{FaultRecord, FinishedRun, UnreadInput};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, short};
-use swelkie_workloads::progress::is_success;
 
+use super::unanswered::error;
 use crate::faults::format_faults;
 
 /// Returns `true` for the kinds of anomaly that report a node that does not answer.
@@ -32,7 +32,7 @@ pub fn is_hang(anomaly: &Anomaly) -> bool {
     )
 }
 
-/// Returns a new text for an `unresponsive` anomaly, if its `node` has served a request of the progress
+/// Returns a new text for an `unresponsive` anomaly, if its `node` has answered a request of the progress
 /// phase. The checker does not see that reply, and would say that the node has stopped answering.
 pub(crate) fn describe_ended_silence(
     anomaly: &Anomaly,
@@ -47,20 +47,21 @@ pub(crate) fn describe_ended_silence(
     }
 
     let first = history.operation(*anomaly.operations.first()?);
-    let (_, served) = super::requests(run).find(|(_, probe)| {
+    let (_, answered) = super::requests(run).find(|(index, probe)| {
+        let is_refused = !run.timed_out.contains_key(index) && error(probe).is_some();
         probe.node == node
             && probe.phase == Phase::Progress
             && probe.invoked > first.invoked
-            && is_success(probe, &*run.workload)
+            && (probe.outcome == Outcome::Ok || is_refused)
     })?;
-    let [first_kind, served_kind] =
-        [first, served].map(|operation| short(run.workload.requests(operation).main));
+    let [first_kind, answered_kind] =
+        [first, answered].map(|operation| short(run.workload.requests(operation).main));
     Some(format!(
         "{} left the `{first_kind}` at {} and the requests after it unanswered, until it answered \
-         `{served_kind}` at {}",
+         `{answered_kind}` at {}",
         run.nodes[node],
         Time(first.invoked),
-        Time(served.end_time()),
+        Time(answered.end_time()),
     ))
 }
 
