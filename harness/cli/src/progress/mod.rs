@@ -122,7 +122,7 @@ fn name_test(test: Option<&str>) -> String {
 fn stderr_note(logging: &HeavyLogging, test: Option<&str>) -> String {
     format!(
         "note: {}{} of the simulated system calls have been writes to stderr so far\n      \
-         The last line from {} was:\n      \
+         The last one to write was {}, which has logged:\n      \
          {}\n\
          help: if your node is not stuck in a loop, log less, or format each line before you write it",
         name_test(test),
@@ -319,7 +319,7 @@ mod tests {
         };
         insta::assert_snapshot!(stderr_note(&logging, Some("3b")), @r"
         note: in `3b`, 88% of the simulated system calls have been writes to stderr so far
-              The last line from n1 was:
+              The last one to write was n1, which has logged:
               retrying: no such method
         help: if your node is not stuck in a loop, log less, or format each line before you write it
         ");

@@ -287,7 +287,7 @@ fn slow_simulation_shows_its_writes_to_stderr_once() {
     child.wait().unwrap();
 
     let progress = project.read("stderr");
-    assert!(progress.contains("The last line from n0"), "{progress}");
+    assert!(progress.contains("n0, which has logged"), "{progress}");
     let notes = progress.matches("have been writes to stderr").count();
     assert_eq!(notes, 1, "{progress}");
 }

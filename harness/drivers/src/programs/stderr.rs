@@ -128,11 +128,18 @@ impl StderrLog {
         self.lines.finish()
     }
 
-    /// Returns the last complete line that is not blank, or the first line if that is incomplete.
+    /// Returns the last complete line that says something. The frames of a stack trace and a closing
+    /// bracket do not, so they are returned only if no recent line does.
     pub(crate) fn last_written_line(&self) -> &[u8] {
+        const MAX_SKIPPED_LINES: usize = 64;
+
         let end = memrchr(b'\n', &self.tail).unwrap_or(self.tail.len());
-        let lines = self.tail[..end].trim_ascii_end();
-        &lines[memrchr(b'\n', lines).map_or(0, |newline| newline + 1)..]
+        let mut lines = self.tail[..end].rsplit(|&byte| byte == b'\n');
+        let message = lines.clone().take(MAX_SKIPPED_LINES).find(|line| {
+            !line.first().is_some_and(u8::is_ascii_whitespace)
+                && line.iter().any(u8::is_ascii_alphanumeric)
+        });
+        message.or(lines.next()).unwrap_or_default()
     }
 
     /// Returns the first panic or stack trace of this incarnation.
@@ -158,5 +165,18 @@ impl StderrLog {
     fn tail_text(&self) -> String {
         let tail = without_passing_assertions(&self.tail);
         strip_colors(&String::from_utf8_lossy(&tail))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_written_line_is_the_message_of_a_stack_trace() {
+        let mut log = StderrLog::in_memory();
+        log.write(b"started\nError: oops\n    at run (node.js:3) {\n}\nErr")
+            .unwrap();
+        assert_eq!(log.last_written_line(), b"Error: oops");
     }
 }
