@@ -237,7 +237,7 @@ options! {
     InitTimeout("init-timeout") => init_timeout: Duration = POSITIVE_SECONDS;
 
     /// Wait this long for nodes to exit after their input ends, and again after SIGTERM
-    #[default = "1s, or 200ms in a hunt"]
+    #[default = "1s"]
     ShutdownTimeout("shutdown-timeout") => shutdown_timeout: Duration = SECONDS;
 
     /// Start a node again a second after it exits by itself, as a service manager would
