@@ -102,7 +102,10 @@ pub(crate) fn check_one_word(option: &Arg, arguments: &[OsString]) -> Result<(),
 /// Returns `true` if `word` is a condition, and cannot be the name of a suite.
 fn looks_like_value(word: &str) -> bool {
     let first = word.split(',').next().unwrap_or_default();
-    let is_number = word.starts_with(|first: char| first.is_ascii_digit());
+    let is_number = word
+        .strip_prefix('.')
+        .unwrap_or(word)
+        .starts_with(|first: char| first.is_ascii_digit());
     let is_suite = word.ends_with(".toml") || Path::new(word).is_file();
     (is_number || word.starts_with(',') || first.parse::<Shape>().is_ok()) && !is_suite
 }

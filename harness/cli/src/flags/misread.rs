@@ -374,6 +374,7 @@ mod tests {
                 ("--node-count 5, 25 -q", "--node-count 5,25"),
                 ("--node-count=5 , 25,50", "--node-count 5,25,50"),
                 ("--node-count 5 -q --node-count=25", "--node-count 5,25"),
+                ("--loss .5% .7%", "--loss .5%,.7%"),
                 ("--loss 0% 20%", "--loss 0%,20%"),
             ] {
                 let error = check(&format!("{command} {words}")).expect_err(words);
