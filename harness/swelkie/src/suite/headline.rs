@@ -104,23 +104,22 @@ fn name_tests(results: &Results, tests: &[&TestResults], mark: Mark) -> String {
     // No single run has failed if only their mean misses a limit that refers to the baseline.
     let count = first.runs.iter().filter(|run| run.mark() == mark).count() as u64;
     let counts = first.counts();
-    let runs = counted(counts.total(), "run", "runs");
+    // Leave out the runs that were skipped, which would make a certain failure look rare.
+    let runs = counted(counts.completed(), "run", "runs");
     let is_sweep = results.suite.len() == 1 && first.test.id.is_none();
     let name = &first.test.name;
     match (is_sweep, count) {
         (true, 0) => format!("the mean of {runs} {predicate}"),
         (true, _) if counts.skipped > 0 => {
             format!(
-                "{} of {runs} {predicate} and {} skipped",
+                "{} of {runs} {predicate}, and {} skipped",
                 grouped(count),
-                grouped(counts.skipped)
+                counted(counts.skipped, "was", "were")
             )
         }
         (true, _) => format!("{} of {runs} {predicate}", grouped(count)),
-        // Leave out the runs that were skipped, which would make a certain failure look rare.
         (false, 1..) if counts.completed() > 1 => {
-            let made = counted(counts.completed(), "run", "runs");
-            format!("{name} {predicate} in {} of {made}", grouped(count))
+            format!("{name} {predicate} in {} of {runs}", grouped(count))
         }
         (false, _) => format!("{name} {predicate}"),
     }
