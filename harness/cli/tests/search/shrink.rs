@@ -263,7 +263,7 @@ fn regression_test_that_cannot_be_written_is_printed() {
 
     let run = swelkie(temp.path(), &["shrink"]);
     let stderr = text(&run.stderr);
-    assert_eq!(run.status.code(), Some(255), "{stderr}");
+    assert_eq!(run.status.code(), Some(254), "{stderr}");
     assert!(stderr.contains("[[test]]"), "{stderr}");
 }
 
