@@ -14,6 +14,7 @@ use swelkie_report::serve::{newest_page, page_in};
 use swelkie_report::shell::quote;
 use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_store::archive::{self, Archive};
+use swelkie_store::store::relinked_run;
 
 use super::error::{bail_usage, usage_error};
 use super::{environment, terminal};
@@ -124,8 +125,8 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
         return Ok(latest);
     }
 
-    // A store that was downloaded from CI has no `latest` link. Choose as a suite does for that
-    // link: a run that failed, or else the worst run of a limit that refers to the baseline.
+    // A store that was downloaded from CI has no `latest` link. Find a run that failed, or else
+    // the worst run of a limit that refers to the baseline.
     let names = run_names(store).unwrap_or_default();
     let mut failed = None;
     let mut worst = None;
@@ -146,7 +147,11 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
 
     let newest = || archive::newest_first(store, &names).next();
     match failed.or(worst).or_else(newest) {
-        Some(run) => Ok(run.directory),
+        // Its store may have recorded which of several such runs the link named.
+        Some(run) => {
+            let own_store = run.directory.ancestors().nth(2);
+            Ok(own_store.and_then(relinked_run).unwrap_or(run.directory))
+        }
         None if is_run(&latest) => Ok(latest),
         None => bail_usage!(
             "no runs found in {}\nhelp: create one with `swelkie test`, or select another store with --store",

@@ -142,3 +142,14 @@ fn artifact_of_a_failed_gate_stands_for_the_worst_run() {
     assert_eq!(project.run("show --json").json()["spec"], linked["spec"]);
     assert!(project.run("replay").stdout.contains("Identical"));
 }
+
+#[test]
+fn artifact_with_several_failures_stands_for_the_run_that_its_link_named() {
+    let project = Project::new();
+    let test = "test -w echo --builtin broken-echo-garbles --sim --rate 50 --no-report";
+    for (flags, seed) in [("--seed 1 --stress-count 3", 1), ("--seed 7", 7)] {
+        project.run(&format!("{test} {flags}"));
+        fs::remove_file(project.path("store/latest")).unwrap();
+        assert_eq!(project.run("show --json").json()["spec"]["seed"], seed);
+    }
+}

@@ -10,6 +10,11 @@ use std::time::SystemTime;
 
 use super::files::{create_dirs, path_error};
 use crate::layout::RESULTS;
+use crate::regular_file;
+
+/// The file in a store that repeats the target of `latest`, if a command has pointed that link back
+/// to an earlier run. An artifact of CI keeps files, but not links.
+const RELINKED: &str = "latest-run.txt";
 
 /// The location of a run's directory: `<root>/<workload>/<name>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +78,7 @@ fn link_latest(root: &Path, directory: &Path) -> io::Result<()> {
     let name = directory.file_name().expect("a run directory has a name");
     replace_symlink(&directory.with_file_name("latest"), Path::new(name))?;
     let relative = directory.strip_prefix(root).unwrap_or(directory);
+    let _ = fs::remove_file(root.join(RELINKED));
     replace_symlink(&root.join("latest"), relative)
 }
 
@@ -83,11 +89,24 @@ fn link_latest(root: &Path, directory: &Path) -> io::Result<()> {
 /// Returns an error that names the link if it cannot be replaced.
 pub fn relink(root: &Path, directory: &Path) -> io::Result<()> {
     link_latest(root, directory)?;
+    let relative = directory.strip_prefix(root).unwrap_or(directory);
+    let note = root.join(RELINKED);
+    regular_file::write(&note, relative.as_os_str().as_encoded_bytes())
+        .map_err(|error| path_error("write", &note, &error))?;
+
     let current = root.join("current");
     if current.is_symlink() {
         replace_symlink(&current, &fs::read_link(root.join("latest"))?)?;
     }
     Ok(())
+}
+
+/// Returns the run to which [`relink`] has pointed the links of the store `root`, even if they are
+/// gone. Returns `None` if another run has started since.
+#[must_use]
+pub fn relinked_run(root: &Path) -> Option<PathBuf> {
+    let relative = String::from_utf8(regular_file::read(&root.join(RELINKED)).ok()?).ok()?;
+    Some(root.join(relative)).filter(|run| run.join(RESULTS).is_file())
 }
 
 /// Removes those links of the store `root` that a run of `workload` would replace. Ignores errors.
