@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::Args;
 use swelkie::shards::{self, HuntShard, Merge, Merged, SuiteShard};
-use swelkie::suite::{self, Ranking, Results, SuiteKind};
+use swelkie::suite::{self, Extent, Ranking, Results, Rules, SuiteKind};
 use swelkie::{ExitStatus, Harness};
 use swelkie_store::output::OutputFile;
 
 use crate::arguments::{CiRule, RunnerArguments, default_store};
 use crate::baseline::SaveFlag;
+use crate::compare;
 use crate::error::{bail_usage, usage_error};
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite};
@@ -79,7 +80,7 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
         let baseline_file = arguments.save.open(Some(store))?;
         let has_tests = matches!(
             &merged,
-            Merged::Suite(merge) if !matches!(merge.results.kind, SuiteKind::Comparison(..))
+            Merged::Suite(merge) if matches!(merge.results.kind, SuiteKind::Suite | SuiteKind::Sweep)
         );
         if baseline_file.is_some() && !has_tests {
             bail_usage!("--save-baseline needs the shards of `swelkie test` or `swelkie suite`");
@@ -117,16 +118,24 @@ fn report_suite(
 
     results.set_shard_problems(&merge.problems);
 
-    let write = match *kind {
-        SuiteKind::Suite => suite::write_suite,
-        SuiteKind::Sweep => suite::write_sweep,
-        SuiteKind::Comparison(metric, kind) => {
-            let ranking = Ranking::new(results, metric, kind);
-            runner.publish_ranking(&ranking, Some(store))?;
-            return runner.finish(&ranking.results);
+    let rules = match *kind {
+        SuiteKind::Suite | SuiteKind::Sweep => None,
+        SuiteKind::Comparison(rules) => Some(rules),
+        // Only a comparison by a suite has another name.
+        SuiteKind::EarlierComparison(sort, kind) => {
+            Some(Rules::new(sort, kind, tests, merge.name != compare::NAME))
         }
     };
+    if let Some(rules) = rules {
+        let ranking = Ranking::new(results, rules, Extent::Merged);
+        runner.publish_ranking(&ranking, Some(store))?;
+        return runner.finish(&ranking.results);
+    }
 
+    let write = match kind {
+        SuiteKind::Sweep => suite::write_sweep,
+        _ => suite::write_suite,
+    };
     runner.baseline_file = baseline_file;
     runner.report_skipped = *kind != SuiteKind::Sweep;
     runner.publish(&results, Some(store), write)?;

@@ -143,7 +143,7 @@ pub(crate) fn plan_test(
 }
 
 /// Returns a description such as `seeds 1…20, 2 times each`.
-fn describe_runs(test: &TestCase) -> String {
+pub(crate) fn describe_runs(test: &TestCase) -> String {
     let mut text = describe_seeds(test);
     if let Some(duration) = test.seeds.duration() {
         text += &format!(" for {}", exact_duration(duration));

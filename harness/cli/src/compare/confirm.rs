@@ -28,10 +28,6 @@ impl Comparison {
         runner: &mut Runner,
         arguments: &RunnerArguments,
     ) {
-        // A shard has only a part of the runs, so its best contender means nothing.
-        if arguments.shard.is_some() {
-            return;
-        }
         let seeds = ranking.results.runs().map(|run| run.seed);
         let first_seed = seeds.max().unwrap_or_default().wrapping_add(1);
 
@@ -42,7 +38,7 @@ impl Comparison {
             let name = format!("confirming {}", contender.name);
             let tests = self.further_tests(contender, first_seed, count);
             let suite = Suite::new(&name, tests, arguments);
-            let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.quiet);
+            let progress = SuiteProgress::comparison(&suite.title, &suite.tests, arguments.quiet);
             let runs = runner.execute(&suite, SuiteKind::Suite, progress);
             ranking.results.wall = runner.start.elapsed();
 
@@ -56,7 +52,12 @@ impl Comparison {
     }
 
     /// Returns the suite's other tests for `contender`, and then its own test with `count` fresh seeds.
-    fn further_tests(&self, contender: &TestCase, first_seed: u64, count: u64) -> Vec<TestCase> {
+    pub(super) fn further_tests(
+        &self,
+        contender: &TestCase,
+        first_seed: u64,
+        count: u64,
+    ) -> Vec<TestCase> {
         let mut tests = match &self.template {
             Some(template) => template.other_tests(contender, &self.flags, first_seed),
             None => Vec::new(),

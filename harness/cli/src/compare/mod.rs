@@ -2,6 +2,7 @@
 //! of these programs or built-in nodes is called a contender.
 
 mod confirm;
+mod dry_run;
 mod networks;
 mod template;
 mod vary;
@@ -16,8 +17,8 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
 use swelkie::internal::{Plan, ValueLabels};
 use swelkie::suite::{
-    self, Ranking, RankingKind, RankingMetric, Seeds, Setting, SuiteFile, SuiteKind, TestCase,
-    describe_network,
+    self, Extent, Ranking, RankingKind, RankingMetric, Rules, Seeds, Setting, SuiteFile, SuiteKind,
+    TestCase, describe_network,
 };
 use swelkie::{ExitStatus, Harness, Keep, NodePath, Registry, RunSpec, UsageError};
 use swelkie_report::shell::quote;
@@ -35,7 +36,10 @@ use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, plan_test};
 use crate::suite::project;
-use crate::{lists, output, terminal};
+use crate::{lists, output, print, terminal};
+
+/// The name of a comparison that has no suite.
+pub(crate) const NAME: &str = "compare";
 
 /// The built-in suite whose defaults define the workload.
 const SCOREBOARD: &str = "scoreboard";
@@ -140,7 +144,8 @@ pub(crate) struct CompareArguments {
     test: TestArguments,
     #[command(flatten)]
     networks: NetworkFlags,
-    /// Sort the table by msgs (messages), median or max (latency), bytes, or lost (lost values)
+    /// Sort the table by msgs (messages), median or max (latency), bytes, or lost (lost values). With
+    /// bytes, the choice counts the bytes as the cost, in place of the messages
     #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs")]
     #[arg(value_parser = metric_parser(), hide_possible_values = true)]
     sort: RankingMetric,
@@ -239,8 +244,10 @@ fn run_and_report(
     let comparison = arguments.plan(harness)?;
     comparison.check_confirmation()?;
     let suite = &comparison.suite;
+    let rules = arguments.rules(&comparison);
     if flags.dry_run {
-        return suite.dry_run();
+        print(&comparison.describe_plan(rules)?)?;
+        return Ok(ExitStatus::Success);
     }
     let csv = match &arguments.csv {
         Some(path) => {
@@ -252,17 +259,13 @@ fn run_and_report(
 
     let mut runner = Runner::new(suite, flags, harness, reporter)?;
     runner.keep_reports = true;
-    let kind = if arguments.all {
-        RankingKind::Survey
-    } else {
-        RankingKind::Comparison
-    };
     let progress = SuiteProgress::comparison(&suite.title, &suite.tests, flags.quiet);
-    let runs = runner.run(SuiteKind::Comparison(arguments.sort, kind), progress)?;
-    let mut ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
-    ranking.command = Some(comparison.command(harness));
-    ranking.confirms_winner |= arguments.suite.is_some() && !arguments.all;
-    ranking.is_shard = flags.shard.is_some();
+    let runs = runner.run(SuiteKind::Comparison(rules), progress)?;
+    let extent = match flags.shard {
+        Some(_) => Extent::Shard(comparison.command(harness)),
+        None => Extent::Whole(comparison.command(harness)),
+    };
+    let mut ranking = Ranking::new(runner.results(&runs), rules, extent);
     comparison.confirm(&mut ranking, &mut runner, flags);
 
     // The table is printed even if the file cannot be written.
@@ -308,6 +311,22 @@ impl Comparison {
 }
 
 impl CompareArguments {
+    fn rules(&self, comparison: &Comparison) -> Rules {
+        let kind = if self.all {
+            RankingKind::Survey
+        } else {
+            RankingKind::Comparison
+        };
+        let tests = &comparison.suite.tests;
+        let mut rules = Rules::new(self.sort, kind, tests, self.suite.is_some());
+
+        // The last of the further tests is the compared one.
+        rules.has_other_tests &= comparison.further_tests(&tests[0], 0, 1).len() > 1;
+        rules.is_run_count_given =
+            self.test.test_count.is_some() || self.test.flags.stress.seeds(0).is_some();
+        rules
+    }
+
     /// Plans a test for each contender and network.
     fn plan(&self, harness: &Harness) -> Result<Comparison> {
         if let (Some(_), Some((key, _))) = (&self.suite, self.networks.lists().next()) {
@@ -327,16 +346,18 @@ impl CompareArguments {
 
         let given = flags.spec.clone();
         let mut tests: Vec<TestCase> = Vec::new();
+        let mut names = Vec::new();
         for network in self.networks.apply(&given) {
             let (network, spec) = network?;
             flags.spec = spec;
             let mut shared = self.shared_spec(template.as_ref(), &flags);
             // All networks get the seed of the first, which may have been chosen at random.
             shared.seed = tests.first().map_or(shared.seed, |first| first.spec.seed);
-            tests.extend(self.plan_network(&shared, &network, harness)?);
+            tests.extend(self.plan_network(&shared, &network, harness, &mut names)?);
         }
+        check_distinct(&names)?;
 
-        let name = template.as_ref().map_or("compare", Template::name);
+        let name = template.as_ref().map_or(NAME, Template::name);
         Ok(Comparison {
             suite: Suite::new(name, tests, &self.test.runner),
             template,
@@ -345,11 +366,13 @@ impl CompareArguments {
     }
 
     /// Plans a test for each contender. The `shared` options include the conditions of `network`.
+    /// Adds what each contender means on this network to `names`.
     fn plan_network(
         &self,
         shared: &RunSpec,
         network: &[Setting],
         harness: &Harness,
+        names: &mut Vec<Names>,
     ) -> Result<Vec<TestCase>> {
         let mut base_spec = self.test.runner.with_seed(shared)?;
         let seed = base_spec.seed().0;
@@ -366,12 +389,16 @@ impl CompareArguments {
 
         let contenders = vary::expand(&contenders, &self.vary, &harness.registry)?;
 
-        let names = contenders.iter().map(|contender| &contender.name);
         let is_named = |name: &&String| {
             let mut namesakes = contenders.iter().filter(|each| each.name == **name);
             namesakes.any(|each| each.origin == Origin::Contender)
         };
-        if let Some(name) = names.duplicates().find(is_named) {
+        if let Some(name) = contenders
+            .iter()
+            .map(|each| &each.name)
+            .duplicates()
+            .find(is_named)
+        {
             bail_usage!(
                 "two contenders are called `{}`\nhelp: name each, as in --contender 'NAME=COMMAND'",
                 name.escape_debug()
@@ -402,7 +429,8 @@ impl CompareArguments {
 
         let mut tests = Vec::new();
         let mut plans = Vec::new();
-        for contender in &contenders {
+        names.resize_with(contenders.len(), Names::default);
+        for (contender, names) in contenders.iter().zip(names) {
             let Contender { name, spec, .. } = contender;
 
             // By default, keep only the records of failed runs. Those of many valid runs would fill
@@ -442,6 +470,10 @@ impl CompareArguments {
             };
             test.settings.clone_from(&contender.settings);
             test.varied_node.clone_from(&contender.varied_node);
+            names.given.clone_from(name);
+            names
+                .planned
+                .push(plan.spec().builtin.as_ref().unwrap_or(name).clone());
             if !network.is_empty() {
                 test.name = format!("{name} ({})", describe_network(network));
                 test.contender = Some(name.clone());
@@ -454,7 +486,6 @@ impl CompareArguments {
             tests.push(test);
             plans.push(plan);
         }
-        check_distinct_names(&contenders, &tests)?;
         check_same_workload(&contenders, &plans)?;
         check_effect(network, &plans)?;
         Ok(tests)
@@ -561,22 +592,31 @@ fn unset_program_options(spec: &mut RunSpec) {
     }
 }
 
-/// Checks that the `tests` of the `contenders` have different names, which planning may have changed.
-fn check_distinct_names(contenders: &[Contender], tests: &[TestCase]) -> Result<()> {
-    let mut seen: BTreeMap<&String, &Contender> = BTreeMap::new();
-    for (second, test) in contenders.iter().zip(tests) {
-        let Some(first) = seen.insert(&test.name, second) else {
+/// The names of one contender.
+#[derive(Default)]
+struct Names {
+    /// The name that the user has given.
+    given: String,
+    /// The name on each network, with the parameters that planning has added.
+    planned: Vec<String>,
+}
+
+/// Checks that no two contenders are the same on every network.
+fn check_distinct(contenders: &[Names]) -> Result<()> {
+    let mut seen: BTreeMap<&[String], &String> = BTreeMap::new();
+    for Names { given, planned } in contenders {
+        let Some(first) = seen.insert(planned, given) else {
             continue;
         };
-        let name = test.name.escape_debug();
-        if first.name == second.name {
+        let name = planned[0].escape_debug();
+        if first == given {
             bail_usage!("two contenders are called `{name}`\nhelp: remove one of them");
         }
         bail_usage!(
             "`{}` and `{}` are the same contender, because on a topology both mean `{name}`\n\
              help: remove one of them, or add `among=others` to let one choose from all nodes",
-            first.name.escape_debug(),
-            second.name.escape_debug()
+            first.escape_debug(),
+            given.escape_debug()
         );
     }
     Ok(())

@@ -147,7 +147,7 @@ impl Watcher for SuiteProgress {
         }
 
         self.failed += u64::from(run.failed() && !run.is_undecided());
-        let is_measurement = self.is_comparison && run.is_comparable();
+        let is_measurement = self.is_comparison && run.is_measurement();
         if is_measurement {
             // The table has the figures, so the line only shows progress.
             if self.listed == ListedRuns::All {

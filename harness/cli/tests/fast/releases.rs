@@ -172,6 +172,13 @@ fn shards_merge_as_they_did() {
             let mut expected = read_json(&project, &format!("merged-{kind}.json"));
             // This names the release that has merged the shards.
             expected.as_object_mut().unwrap().remove("run");
+            // Shards that have left out a suite's other tests are incomplete.
+            if kind == "tuning" {
+                expected["exit_status"] = 2.into();
+            }
+            if matches!(kind, "tuning" | "sweep") {
+                assert!(!merged.stdout.contains("winner"), "{merged}");
+            }
             // A merge copies the finding of a hunt, and names the copies.
             if let Some(finding) = expected.pointer_mut("/findings/0") {
                 for (field, file) in [

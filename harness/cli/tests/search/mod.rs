@@ -17,3 +17,4 @@ mod strategies;
 mod swarm;
 mod thresholds;
 mod vary;
+mod views;

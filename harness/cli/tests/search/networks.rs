@@ -36,7 +36,7 @@ fn each_network_has_its_own_choice() {
     for text in [
         "\nlatency in ms\n",
         ">hub:down=900ms</li>",
-        ">missed a limit or lost values</li>",
+        ">ruled out</li>",
     ] {
         assert!(cost.contains(text), "{text}: {cost}");
     }
@@ -126,11 +126,21 @@ fn results_are_those_of_separate_comparisons_and_of_merged_shards() {
 }
 
 #[test]
-fn contender_keeps_its_name_and_its_seeds_on_all_networks() {
-    let plan = Project::new()
-        .run("compare --builtin sample --topology 'total,small-world(4,0.1)' --dry-run");
-    let seeds = |network: &str| plan.fact(&format!("sample (topology {network}):"));
-    assert_eq!(seeds("total"), seeds("small-world(4,0.1)"), "{plan}");
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn plan_names_each_network_and_each_contender_once() {
+    let plan = Project::new().run(
+        "compare --bin true --vary a=1,2 --topology 'total,small-world(4,0.1)' --sim --seed 1 --dry-run -- {a}",
+    );
+    insta::assert_snapshot!(plan.stdout, @r"
+    conditions    -w broadcast --node-count 25 --time-limit 20s --rate 100 --latency 100ms --recovery-fixed
+    network       topology total
+    network       topology small-world(4,0.1)
+    runs          12 runs, with seeds 1…3
+    to confirm    12 fresh seeds
+
+    a=1: --bin true --sim -- 1
+    a=2: --bin true --sim -- 2
+    ");
 }
 
 #[test]
@@ -145,6 +155,10 @@ fn mistakes_are_reported_before_running() {
         ("--node-count 1,000", "no number may start with 0"),
         ("--rate 0,5", "write one half as 0.5"),
         ("--node-count 3,3", "`3` is listed twice"),
+        (
+            "--builtin sample --builtin sample:among=neighbors --loss 0%,1%",
+            "the same contender",
+        ),
         ("--topology grid,gird", "gird"),
         ("--rate 10,", "--rate"),
         (

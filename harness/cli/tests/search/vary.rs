@@ -10,8 +10,8 @@ const SHORT: &str = "--node-count 5 --topology total --time-limit 2 --recovery 2
 fn contenders(project: &Project, options: &str) -> Vec<String> {
     let plan = project.run(&format!("compare --dry-run {options}"));
     assert_eq!(plan.status, 0, "{plan}");
-    let lines = plan.stdout.lines();
-    let names = lines.filter_map(|line| Some(line.split_once(": expected valid")?.0));
+    let lines = plan.stdout.lines().skip_while(|line| !line.is_empty());
+    let names = lines.filter_map(|line| Some(line.split_once(": --")?.0));
     names.map(str::to_owned).collect()
 }
 
@@ -255,7 +255,7 @@ fn suite_supplies_the_limits_and_confirms_the_winner() {
         assert!(
             comparison
                 .stderr
-                .contains(&format!("fresh seeds, seed {seed}:")),
+                .contains(&format!("fresh seeds, seed {seed}\n")),
             "{comparison}"
         );
     }
@@ -298,7 +298,7 @@ fn suite_supplies_the_limits_and_confirms_the_winner() {
 }
 
 #[test]
-fn setting_that_fails_later_gives_way_to_the_next() {
+fn setting_that_fails_its_confirmation_gives_way_to_the_next() {
     let project = with_test("assert = ['broadcast.propagation.time-to-all.max < 300ms']");
     let comparison = project.run(&format!("{SWEEP} --junit junit.xml"));
     let answer = answer(&comparison).join("\n");
@@ -306,16 +306,17 @@ fn setting_that_fails_later_gives_way_to_the_next() {
         answer.starts_with("The choice is hub:down=20ms,"),
         "{answer}"
     );
-    let failure = "hub:down=200ms, in the test `extra` with seed 2";
     assert!(
-        comparison.fact("failed later").starts_with(failure),
+        comparison
+            .fact("hub:down=200ms")
+            .starts_with("missed limit (test extra)"),
         "{comparison}"
     );
-    assert!(
-        comparison.stdout.contains("  failed later (extra)  "),
-        "{comparison}"
-    );
-    assert!(project.read("junit.xml").contains("extra · "));
+    let reason = "not the choice: missed the limit on max time to all nodes";
+    assert!(project.read("junit.xml").contains(reason));
+    let junit = project.read("junit.xml");
+    assert!(junit.contains("extra · "), "{junit}");
+    assert!(!junit.contains(r#"<testsuite name="extra""#), "{junit}");
 
     let json = project.run(&format!("{SWEEP} --json")).json();
     let confirmed = [0, 1, 2].map(|row| json["nodes"][row]["confirmed"].clone());
@@ -332,7 +333,9 @@ fn suite_confirms_a_winner_without_a_sweep_too() {
         "{comparison}"
     );
     assert!(
-        comparison.fact("failed later").starts_with("flood, in"),
+        comparison
+            .fact("flood ")
+            .starts_with("lost values (test extra)"),
         "{comparison}"
     );
 }
@@ -365,9 +368,10 @@ fn three_failures_leave_no_winner() {
     let answer = answer(&comparison);
     assert_eq!(
         answer[0],
-        "No setting is recommended, because the best 3 failed in further runs."
+        "No setting is recommended, because in further runs, hub:down=200ms, hub:down=100ms and \
+         hub:down=50ms lost values."
     );
-    let failures = comparison.stdout.matches("`extra` with seed 2: lost");
+    let failures = comparison.stdout.matches("lost values (test extra)");
     assert_eq!(failures.count(), 3, "{comparison}");
 }
 
@@ -398,7 +402,11 @@ fn setting_that_loses_values_later_rules_out_no_other() {
         comparison.stdout.starts_with("The choice is flaw=slow,"),
         "{comparison}"
     );
-    assert!(comparison.fact("flaw=lose").starts_with("failed later"));
+    assert!(
+        comparison
+            .fact("flaw=lose")
+            .starts_with("lost values (test long)")
+    );
 }
 
 #[test]
@@ -422,41 +430,19 @@ fn crash_in_a_confirmation_fails_the_page_too() {
 }
 
 #[test]
-fn lossy_setting_does_not_take_the_place_of_one_that_failed_later() {
-    // The second setting loses too few values to be less reliable than the first.
-    let project = with_test("loss = '100%'\nrecovery = '1s'");
-    let suite = project.read("ci.toml");
-    project.write(
-        "ci.toml",
-        &suite.replace("broadcast.stable-latency.max < 600ms", "ops.ok > 0"),
-    );
-    let comparison = project.run(
-        "compare ci.toml --builtin sample --vary fanout=5,3 --node-count 6 --rate 20 --seed 4 --no-store",
-    );
-    assert!(
-        comparison.stdout.contains("  lost values  "),
-        "{comparison}"
-    );
-    assert_eq!(
-        answer(&comparison),
-        ["No setting is recommended, because the best one failed in further runs."]
-    );
-}
-
-#[test]
-fn unconfirmed_setting_is_not_recommended() {
+fn merge_confirms_nothing() {
     let project = with_test("");
     for shard in 1..=2 {
         project.run(&format!("{SWEEP} --shard {shard}/2"));
     }
-    let lossy = "compare --builtin hop-limit --vary hops=5,6 --time-limit 1 --seed 1 --no-store";
-    for line in ["merge", lossy] {
-        let comparison = project.run(line);
-        assert!(
-            comparison.stdout.starts_with("No setting is recommended"),
-            "{comparison}"
-        );
-    }
+    let merged = project.run("merge --junit junit.xml");
+    let expected = [
+        "INCOMPLETE: The shards have left out the suite's other tests.",
+        "No setting is recommended, because a merge confirms none.",
+        "To get a choice, repeat hub:down=200ms and hub:down=20ms without --shard.",
+    ];
+    assert_eq!(answer(&merged), expected);
+    assert!(project.read("junit.xml").contains("other tests"));
 }
 
 #[test]
@@ -495,6 +481,12 @@ fn sweep_with_a_confirmed_setting_succeeds() {
         "{unvaried}"
     );
     assert_eq!([crashed.status, unvaried.status], [1, 1]);
+    assert_eq!(crashed.fact("exit status"), "1, because dead failed");
+    assert!(
+        unvaried
+            .fact("exit status")
+            .ends_with("is not one of your settings")
+    );
 }
 
 #[test]
@@ -510,11 +502,12 @@ fn settings_that_were_lucky_give_way_however_many_they_are() {
     assert_eq!(answer(&serial)[0], expected, "{serial}");
 
     // The last column has the worst run, which for these settings had a fresh seed.
-    for row in serial
+    let rows = serial
         .stdout
         .lines()
-        .filter(|row| row.contains("  failed later  "))
-    {
+        .filter(|row| row.contains("  missed limit (seed "));
+    assert_eq!(rows.clone().count(), 4, "{serial}");
+    for row in rows {
         let worst = row.trim_end_matches(" ms").rsplit(' ').next().unwrap();
         assert!(
             worst.replace(',', "").parse::<f64>().unwrap() >= 300.0,
@@ -530,14 +523,34 @@ fn runs_of_a_confirmation_count_in_the_table_and_in_the_json() {
                  --rate 10 --seed 1 --no-store --assert net.servers.msgs-per-op<100";
     let table = project.run(sweep);
     let mut rows = table.stdout.lines();
-    let row = rows.find(|row| row.contains("  failed later (lost)  "));
-    assert!(row.is_some_and(|row| row.contains("% (seed ")), "{table}");
+    let row = rows.find(|row| row.contains("  lost values (seed "));
+    assert!(row.is_some_and(|row| !row.contains("100%")), "{table}");
 
     let json = project.run(&format!("{sweep} --json")).json();
     assert_eq!(json["nodes"][0]["validity"], "valid");
     assert_eq!(json["nodes"][1]["validity"], "invalid");
+    assert!(json["nodes"][1]["reached_all"].as_f64() < Some(1.0));
     assert_ne!(
         json["tests"][0]["worst"]["net.servers.msgs-per-op"]["seed"],
         1
     );
+}
+
+#[test]
+fn setting_without_a_verdict_is_named_and_has_not_failed() {
+    // Only the reads time the values, which leaves the limit undecided for the slower setting.
+    let run = Project::new().run(
+        "compare --builtin hub --vary down=20ms,300ms --no-messages --topology total --node-count 3 \
+         --rate 200 --time-limit 1 --seed 1 --no-store \
+         --assert broadcast.propagation.time-to-all.median<400ms",
+    );
+    assert_eq!(run.status, 0, "{run}");
+    let answer = answer(&run);
+    assert!(
+        answer[0].starts_with("The choice is hub:down=20ms"),
+        "{run}"
+    );
+    assert_eq!(answer[1], "hub:down=300ms cost less, but had no verdict.");
+    assert_eq!(run.stdout.matches("raise --rate").count(), 1, "{run}");
+    assert!(!run.to_string().to_lowercase().contains("fail"), "{run}");
 }

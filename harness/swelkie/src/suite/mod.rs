@@ -62,7 +62,10 @@ pub use baseline::{
 };
 pub use builtin::{BUILTIN_SUITES, challenge_of, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
-pub use compare::{Confirmation, Ranking, RankingKind, RankingMetric, Setting, describe_network};
+pub use compare::{
+    Confirmation, Extent, FRESH_SEEDS, Ranking, RankingKind, RankingMetric, Rules, Setting,
+    describe_network,
+};
 pub use expect::Expectation;
 pub(crate) use file::regression_test;
 pub use file::{SuiteFile, SuiteTest, schema};
@@ -89,8 +92,12 @@ pub enum SuiteKind {
     Suite,
     /// One test with many seeds.
     Sweep,
-    /// One test per node, ranked by the metric.
-    Comparison(RankingMetric, RankingKind),
+    /// One test per contender of `swelkie compare`.
+    #[serde(rename = "decided-comparison")]
+    Comparison(Rules),
+    /// The same in a shard from before 0.4.0, which has only these two of its rules.
+    #[serde(rename = "comparison")]
+    EarlierComparison(RankingMetric, RankingKind),
 }
 
 /// A test in a suite: a specification, the seeds to run it with, and the expected result.
@@ -186,7 +193,8 @@ impl TestCase {
     }
 
     /// Returns the name of the test, without its network.
-    fn contender_name(&self) -> &str {
+    #[must_use]
+    pub fn contender_name(&self) -> &str {
         self.contender.as_ref().unwrap_or(&self.name)
     }
 

@@ -26,8 +26,8 @@ use crate::plan::ignored_options;
 /// The length at which the name of a metric is truncated.
 const MAX_METRIC_NAME: usize = 48;
 
-/// The share of successful operations below which a test that has passed shows that share.
-const LOW_AVAILABILITY: f64 = 0.9;
+/// The share of successful operations below which a pass or a choice shows that share.
+pub(super) const LOW_AVAILABILITY: f64 = 0.9;
 
 const NANOS_PER_MILLI: f64 = 1e6;
 

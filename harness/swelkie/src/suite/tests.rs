@@ -337,8 +337,13 @@ fn comparison_excludes_skipped_runs() {
     runs[2].outcome = RunOutcome::Skipped("the suite was interrupted".to_owned());
     let comparison = Ranking::new(
         results(&tests, &runs),
-        RankingMetric::Messages,
-        RankingKind::Comparison,
+        Rules::new(
+            RankingMetric::Messages,
+            RankingKind::Comparison,
+            &tests,
+            false,
+        ),
+        Extent::Merged,
     );
     let node = &comparison.json()["nodes"][0];
     assert_eq!((&node["runs"], &node["failed"]), (&2.into(), &2.into()));

@@ -49,20 +49,18 @@ pub struct Measurement {
     /// The name in the tooltip. It must have no control characters.
     pub name: String,
     /// How the point is marked.
-    pub standing: Standing,
+    pub marker: Marker,
 }
 
 /// What has become of the setting that a [`Measurement`] belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum Marker {
     /// It is recommended, and gets a ring and its name.
     Winner,
-    /// It has failed in further runs, which a text beside the point says.
-    Rejected,
-    /// It has missed a limit or lost values, and gets a cross.
-    Missed,
+    /// It cannot win, for example because it has missed a limit, and gets a cross.
+    RuledOut,
     /// It gets no mark.
-    Other,
+    Plain,
 }
 
 /// Renders each of `panels` that has a measurement.
@@ -100,28 +98,24 @@ impl Panel {
 
             let mut points = Vec::new();
             for measurement in &line.measurements {
+                // The legend names the winner even if its label finds no room.
+                let winner = (measurement.marker == Marker::Winner)
+                    .then(|| format!("winner: {}", measurement.name));
                 let Some(point) = measurement.point() else {
-                    series.push(Series::baseline(&line.name, measurement.y).with_color(color));
+                    let name = winner.as_ref().unwrap_or(&line.name);
+                    series.push(Series::baseline(name, measurement.y).with_color(color));
                     continue;
                 };
                 points.push(point);
 
-                let mut label = Label {
+                let label = Label {
                     text: measurement.name.clone(),
                     point,
                     color,
-                    is_drawn: matches!(measurement.standing, Standing::Winner | Standing::Rejected),
+                    is_drawn: measurement.marker == Marker::Winner,
                 };
-                match measurement.standing {
-                    Standing::Winner => {
-                        // The legend names the winner even if its label finds no room.
-                        let name = format!("winner: {}", measurement.name);
-                        rings.push(Series::new(Kind::Rings, &name, vec![point]));
-                    }
-                    Standing::Rejected => label.text += " (failed later)",
-                    Standing::Missed => crosses.push(point),
-                    Standing::Other => {}
-                }
+                rings.extend(winner.map(|name| Series::new(Kind::Rings, &name, vec![point])));
+                crosses.extend((measurement.marker == Marker::RuledOut).then_some(point));
                 labels.push(label);
             }
             points.sort_by(|a, b| a.x.total_cmp(&b.x));
@@ -129,11 +123,7 @@ impl Panel {
         }
 
         series.extend(rings);
-        series.push(Series::new(
-            Kind::Crosses,
-            "missed a limit or lost values",
-            crosses,
-        ));
+        series.push(Series::new(Kind::Crosses, "ruled out", crosses));
         if let Some((name, height)) = &self.limit {
             series.push(Series::baseline(name, *height).with_color(GRAY));
         }

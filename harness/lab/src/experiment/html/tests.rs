@@ -467,6 +467,7 @@ fn contender_has_the_same_color_in_every_chart() {
         let chart = |first: u32| Tradeoff {
             title: "",
             axes: ["x", "y"].map(str::to_owned),
+            ring: "best".to_owned(),
             contenders: (first..count)
                 .map(|index| Contender {
                     name: format!("node {index}"),

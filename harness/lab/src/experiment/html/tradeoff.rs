@@ -32,6 +32,8 @@ pub struct Tradeoff {
     pub title: &'static str,
     /// The labels of the x axis and the y axis.
     pub axes: [String; 2],
+    /// The meaning of a ring, for the legend.
+    pub ring: String,
     /// The points.
     pub contenders: Vec<Contender>,
 }
@@ -88,8 +90,7 @@ impl Tradeoff {
         }
 
         let front = self.front().map(Contender::point).collect();
-        let name = "not beaten by a contender that is as reliable";
-        series.push(Series::new(Kind::Rings, name, front));
+        series.push(Series::new(Kind::Rings, &self.ring, front));
 
         // Place the labels of unbeaten contenders first, in case there is no room for all.
         let by_merit = self.contenders.iter().sorted_by_key(|each| each.is_beaten);

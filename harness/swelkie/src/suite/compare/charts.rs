@@ -8,15 +8,16 @@ use itertools::Itertools as _;
 use maud::Html;
 use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::{Limit, Operand};
-use swelkie_lab::experiment::html::panels::{self, Line, Measurement, Panel, Parameter, Standing};
+use swelkie_lab::experiment::html::panels::{self, Line, Marker, Measurement, Panel, Parameter};
 use swelkie_lab::experiment::html::tradeoff::{self, Tradeoff};
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::{parse_duration, parse_percent, percent};
 use swelkie_report::summary::safe;
 
-use super::choice::beats;
-use super::contender::{Contender, ContenderOutcome, Spread};
-use super::latency::{Latency, MEDIAN};
+use super::contender::Contender;
+use super::decision::Standing;
+use super::entry::Spread;
+use super::latency::Latency;
 use super::{Ranking, RankingMetric, describe_network};
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::{Setting, TestCase};
@@ -142,10 +143,17 @@ impl Ranking<'_> {
             };
         };
 
-        if self.networks().any(|nodes| nodes.len() > MAX_LINES) {
-            let best = self
-                .choices()
-                .map(|choice| self.chosen(&choice).unwrap_or(&choice.nodes[0]));
+        if self
+            .networks
+            .iter()
+            .any(|network| network.nodes.len() > MAX_LINES)
+        {
+            let best = self.networks.iter().map(|network| {
+                network
+                    .decision
+                    .winner()
+                    .map_or(&network.nodes[0], |id| network.node(id))
+            });
             let names: BTreeSet<&str> = best.map(|node| node.test.contender_name()).collect();
             tests.retain(|test| names.contains(test.contender_name()));
         }
@@ -165,12 +173,12 @@ impl Ranking<'_> {
     }
 
     /// Returns a panel for the cost of `tests`, and one for each limit. Unless there is a limit on a
-    /// time, another panel shows the metric that is weighed against the cost.
+    /// time, another panel shows the time that is weighed against the cost.
     fn panels(&self, axis: &SweepAxis, tests: &[&TestCase]) -> Vec<Panel> {
         let mut panels = vec![Panel {
             title: "Cost".to_owned(),
-            y_label: self.cost_unit().to_owned(),
-            lines: self.lines(axis, tests, 1.0, Contender::cost),
+            y_label: self.cost_unit(),
+            lines: self.lines(axis, tests, 1.0, |node| self.cost(node)),
             limit: None,
         }];
 
@@ -193,17 +201,12 @@ impl Ranking<'_> {
                 limit: Some((format!("limit {}", format_limit(limit)), height)),
             });
         }
-        if !has_time && let Some(choice) = self.choices().next() {
-            let metric = choice.second_metric;
-            let (title, unit) = if metric.is_latency() {
-                ("Latency", " in ms")
-            } else {
-                ("Size", " per operation")
-            };
+        if !has_time && let Some(network) = self.networks.first() {
+            let metric = network.decision.time;
             panels.push(Panel {
-                title: title.to_owned(),
-                y_label: format!("{}{unit}", metric.noun(self.latency)),
-                lines: self.lines(axis, tests, 1.0, |node| node.measure(metric)),
+                title: "Latency".to_owned(),
+                y_label: format!("{} in ms", metric.noun(self.latency)),
+                lines: self.lines(axis, tests, 1.0, |node| node.entry.measure(metric)),
                 limit: None,
             });
         }
@@ -228,37 +231,28 @@ impl Ranking<'_> {
         figure: impl Fn(&'r Contender<'r>) -> Option<Spread>,
     ) -> Vec<Line> {
         let mut measurements = BTreeMap::<String, Vec<Measurement>>::new();
-        // Leave out the contenders that failed or have no verdict. One that crashed early would
-        // look cheap.
         let names: BTreeSet<&String> = tests.iter().map(|test| &test.name).collect();
-        let nodes = self
-            .contenders
-            .iter()
-            .filter(|node| names.contains(&node.test.name));
-        for node in nodes.filter(|node| node.outcome.is_comparable()) {
-            let Some(spread) = figure(node).filter(|spread| spread.is_known()) else {
+        for (node, standing) in self
+            .plotted()
+            .filter(|(node, _)| names.contains(&node.test.name))
+        {
+            let Some([y, low, high]) = figure(node).and_then(|spread| position(spread, scale))
+            else {
                 continue;
             };
 
-            // Plot a range at its upper end, which must meet a limit, if it has one.
-            let [low, high] = spread.mean.ends();
-            let y = if high.is_finite() { high } else { low };
-            let standing = if node.is_winner() {
-                Standing::Winner
-            } else if node.is_rejected() {
-                Standing::Rejected
-            } else if !node.meets_limits || node.outcome == ContenderOutcome::LostValues {
-                Standing::Missed
-            } else {
-                Standing::Other
+            let marker = match standing {
+                Standing::Winner => Marker::Winner,
+                _ if standing.is_ruled_out() => Marker::RuledOut,
+                _ => Marker::Plain,
             };
             let line = measurements.entry(axis.line_name(node.test)).or_default();
             line.push(Measurement {
                 x: axis.position(node.test),
-                y: y * scale,
-                bar: [spread.min * scale, spread.max * scale],
+                y,
+                bar: [low, high],
                 name: safe(&self.label(node).full_text()),
-                standing,
+                marker,
             });
         }
 
@@ -272,15 +266,25 @@ impl Ranking<'_> {
 
     /// Returns the charts of a comparison that is not a sweep.
     fn tradeoffs(&self) -> Vec<Tradeoff> {
+        let Some(network) = self.networks.first() else {
+            return Vec::new();
+        };
+        let time = network.decision.time;
+        let mut ring = network.decision.highlights().1.to_owned();
+        if let Some(winner) = network.decision.winner() {
+            ring += &format!(": {}", safe(&self.label(network.node(winner)).full_text()));
+        }
+
         let mut tradeoffs = Vec::new();
         if self.has_losses() {
             tradeoffs.push(Tradeoff {
                 title: "Reliability against cost",
-                axes: [self.cost_unit(), "% of values that reached all nodes"].map(str::to_owned),
-                contenders: self.contenders(RankingMetric::Lost, |node| {
-                    let Spread { mean, min, max } = node.reach()?;
-                    Some([mean.as_f64(), min, max].map(|share| share * 100.0))
-                }),
+                axes: [
+                    self.cost_unit(),
+                    "% of values that reached all nodes".to_owned(),
+                ],
+                ring: ring.clone(),
+                contenders: self.points(100.0, Contender::reach),
             });
         }
         tradeoffs.push(Tradeoff {
@@ -290,61 +294,69 @@ impl Ranking<'_> {
                 "Latency against cost, for the values that reached all nodes"
             },
             axes: [
-                self.cost_unit().to_owned(),
-                format!("{} in ms", self.latency.label(MEDIAN)),
+                self.cost_unit(),
+                format!("{} in ms", time.noun(self.latency)),
             ],
-            contenders: self.contenders(RankingMetric::MedianLatency, |node| {
-                let spread = node.measure(RankingMetric::MedianLatency)?;
-                Some([spread.exact()?, spread.min, spread.max])
-            }),
+            ring,
+            contenders: self.points(1.0, |node| node.entry.measure(time)),
         });
         tradeoffs
     }
 
-    fn cost_unit(&self) -> &'static str {
-        if self.spreads_values() {
-            "messages per value"
-        } else {
-            "messages per operation"
-        }
+    fn cost(&self, node: &Contender) -> Option<Spread> {
+        node.cost(self.rules.cost()).map(|(spread, _)| spread)
     }
 
-    /// Returns the points of a chart, one for each contender. The cost is the contender's messages.
-    /// `benefit` returns the other coordinate as `[value, low, high]`, and `metric` is the metric
-    /// that this coordinate stands for.
-    fn contenders(
-        &self,
-        metric: RankingMetric,
-        benefit: impl Fn(&Contender) -> Option<[f64; 3]>,
-    ) -> Vec<tradeoff::Contender> {
-        // Leave out the contenders that failed or have no verdict. One that crashed early would
-        // look cheap.
-        let nodes = self.contenders.iter();
-        let measured = nodes.filter(|node| node.outcome.is_comparable());
-        let can_win = |node: &Contender| node.meets_limits && !node.is_rejected();
-        let rivals = measured.clone().filter(|node| can_win(node));
+    fn cost_unit(&self) -> String {
+        let cost = self.rules.cost();
+        let is_per_value = cost == RankingMetric::Messages && self.spreads_values();
+        let unit = if is_per_value { "value" } else { "operation" };
+        format!("{} per {unit}", cost.noun(self.latency))
+    }
 
-        let point = |node: &Contender| {
-            let [value, low, high] = benefit(node)?;
-            // In a chart of latency, also show how many values arrived. A contender that loses
-            // values would otherwise just look cheap and fast.
+    /// Iterates over the contenders that the charts show. One that failed or has no verdict is left
+    /// out, because it may have crashed early, and would look cheap.
+    fn plotted(&self) -> impl Iterator<Item = (&Contender<'_>, Standing)> {
+        self.rows()
+            .filter(|(node, _)| node.entry.outcome.is_comparable())
+    }
+
+    /// Returns the points of a chart that plots `figure`, multiplied by `scale`, against the cost.
+    fn points<'r>(
+        &'r self,
+        scale: f64,
+        figure: impl Fn(&'r Contender<'r>) -> Option<Spread>,
+    ) -> Vec<tradeoff::Contender> {
+        let (highlights, _) = self.networks[0].decision.highlights();
+        let points = self.plotted().filter_map(|(node, standing)| {
+            let [value, low, high] = position(figure(node)?, scale)?;
+            // Show how many values arrived. A contender that loses some would otherwise just look
+            // cheap and fast.
             let suffix = match node.reached_all() {
-                _ if !node.meets_limits => " (missed a limit)".to_owned(),
-                Some(share) if share < 1.0 && metric.is_latency() => {
-                    format!(" ({} arrived)", percent(share))
-                }
+                Some(share) if share < 1.0 => format!(" ({} arrived)", percent(share)),
+                _ if standing >= Standing::MissedLimit => format!(" ({})", standing.name()),
                 _ => String::new(),
             };
             Some(tradeoff::Contender {
                 name: safe(&self.label(node).full_text()),
                 suffix,
-                is_beaten: !can_win(node) || rivals.clone().any(|rival| beats(rival, node, metric)),
-                cost: node.cost()?.mean.as_f64(),
+                is_beaten: !highlights.contains(&node.entry.id),
+                cost: self.cost(node)?.mean.as_f64(),
                 value,
                 low,
-                high,
+                high: if high.is_finite() { high } else { value },
             })
-        };
-        measured.filter_map(point).collect()
+        });
+        points.collect()
     }
+}
+
+/// Returns the height of the point for `spread`, and the ends of its bar, all multiplied by `scale`.
+/// A range is plotted at its upper end, which must meet a limit, if it has one.
+fn position(spread: Spread, scale: f64) -> Option<[f64; 3]> {
+    let [low, high] = spread.mean.ends();
+    let height = if high.is_finite() { high } else { low };
+    spread
+        .is_known()
+        .then(|| [height, spread.min, spread.max].map(|each| each * scale))
 }

@@ -3,96 +3,104 @@
 use swelkie_report::ci::{Case, CaseOutcome, Status};
 use swelkie_store::ExitStatus;
 
-use super::Ranking;
 use super::contender::Contender;
+use super::entry::Outcome;
+use super::{Gap, Ranking};
 use crate::suite::status::run_status;
 use crate::suite::{RunResult, RunStatus, TestCase, ci_case, ci_notices};
 
 /// A run of the comparison or of a confirmation.
-struct JudgedRun<'r> {
-    node: &'r Contender<'r>,
+pub(super) struct JudgedRun<'r> {
+    pub node: &'r Contender<'r>,
     test: &'r TestCase,
     run: &'r RunResult,
-    /// The description of the values that the run has refused, if that counts against it.
-    refusals: Option<String>,
-    /// `true` if the run has only ruled out a contender, in a sweep that has found its setting.
-    is_excused: bool,
+    /// `true` if the run has failed, lacks a verdict, or has refused values that count against it.
+    falls_short: bool,
+    /// What the run contributes to the exit status.
+    pub status: ExitStatus,
 }
 
 impl Ranking<'_> {
-    fn judged_runs(&self) -> Vec<JudgedRun<'_>> {
+    pub(super) fn judged_runs(&self) -> Vec<JudgedRun<'_>> {
         let mut judged = Vec::new();
-        for nodes in self.networks() {
-            let mut settings = nodes.iter().filter(|node| !node.test.settings.is_empty());
-            let has_setting = settings.any(Contender::is_winner);
-
-            for node in nodes {
+        for network in &self.networks {
+            for node in &network.nodes {
                 let mut runs = Vec::new();
                 for run in node.runs {
-                    runs.push((node.test, run, run.describe_refusals()));
+                    let has_refused = run.compared_outcome() == Outcome::RefusedValues;
+                    runs.push((node.test, run, run.failed() || has_refused));
                 }
-                if let Some(confirmation) = &node.confirmation {
-                    // A confirmation skips its remaining runs after a failure, which is no news.
-                    let all = confirmation.runs.iter();
+                if let Some(further) = &node.confirmation {
+                    // A confirmation skips its remaining runs after a setback, which is no news.
+                    let all = further.runs.iter();
                     for run in all.filter(|run| run.status() != RunStatus::Skipped) {
-                        let test = &confirmation.tests[run.test];
-                        runs.push((test, run, confirmation.describe_refusals(run)));
+                        runs.push((&further.tests[run.test], run, further.is_setback(run)));
                     }
                 }
 
-                judged.extend(runs.into_iter().map(|(test, run, refusals)| JudgedRun {
-                    node,
-                    test,
-                    run,
-                    refusals,
-                    is_excused: has_setting
-                        && (run.is_comparable() || run.has_only_limits_against_it()),
-                }));
+                for (test, run, falls_short) in runs {
+                    let status = match run_status(run) {
+                        _ if network.decision.has_found_setting() && run.is_measurement() => {
+                            ExitStatus::Success
+                        }
+                        ExitStatus::Success if falls_short => ExitStatus::Failure,
+                        status => status,
+                    };
+                    judged.push(JudgedRun {
+                        node,
+                        test,
+                        run,
+                        falls_short,
+                        status,
+                    });
+                }
             }
         }
         judged
     }
 
-    /// Sets the exit status to the worst one among the runs that count. An interrupt is worse still.
-    pub(super) fn update_exit_status(&mut self) {
+    /// Returns the worst status among the runs that count. An interrupt is worse still.
+    pub(super) fn exit_status(&self) -> ExitStatus {
         if self.results.exit_status.is_interrupted() {
-            return;
+            return self.results.exit_status;
         }
 
-        let mut status = if self.is_complete() {
-            ExitStatus::Success
-        } else {
-            ExitStatus::Inconclusive
+        let mut status = match self.gap() {
+            Some(_) => ExitStatus::Inconclusive,
+            None => ExitStatus::Success,
         };
-        for judged in self.judged_runs().iter().filter(|each| !each.is_excused) {
-            let own = match judged.refusals {
-                Some(_) => ExitStatus::Failure,
-                None => run_status(judged.run),
-            };
-            if self.is_guaranteed(judged.node.test) || own > ExitStatus::Failure {
-                status = status.max(own);
+        for judged in self.judged_runs() {
+            if self.is_guaranteed(judged.node) || judged.status > ExitStatus::Failure {
+                status = status.max(judged.status);
             }
         }
-        self.results.exit_status = status;
+        status
     }
 
     /// Returns a case for each run, and one for each problem that belongs to no single run.
     #[must_use]
     pub fn ci_cases(&self) -> Vec<Case> {
         let mut cases = Vec::new();
-        for judged in self.judged_runs() {
-            let Some(mut case) = ci_case(judged.test, judged.run) else {
+        for JudgedRun {
+            node,
+            test,
+            run,
+            falls_short,
+            status,
+        } in self.judged_runs()
+        {
+            let Some(mut case) = ci_case(test, run) else {
                 continue;
             };
+            // The tests of all confirmations have the same names.
+            case.suite.clone_from(&node.test.name);
 
             // Replace the run's own verdict where the comparison judges the run differently.
-            let is_ruled_out = judged.is_excused && judged.run.failed();
-            let failure = is_ruled_out.then(|| judged.run.description().to_owned());
-            if let Some(reason) = judged.refusals.or(failure) {
-                let (status, headline) = if judged.is_excused {
-                    (Status::Passed, format!("ruled out: {reason}"))
-                } else {
-                    (Status::Failed, reason)
+            if falls_short && (status == ExitStatus::Success || run.passed()) {
+                let reason = run.describe_shortfall(test);
+                let (status, headline) = match status {
+                    ExitStatus::Success => (Status::Passed, format!("not the choice: {reason}")),
+                    _ => (Status::Failed, reason),
                 };
                 case.outcome = CaseOutcome::Aggregate {
                     status,
@@ -102,7 +110,14 @@ impl Ranking<'_> {
             }
             cases.push(case);
         }
+
         cases.extend(ci_notices(&self.results));
+        if self.gap() == Some(Gap::OtherTests) {
+            cases.push(Case {
+                outcome: CaseOutcome::Unfinished(Gap::OtherTests.describe().to_owned()),
+                ..Case::unfinished()
+            });
+        }
         cases
     }
 }

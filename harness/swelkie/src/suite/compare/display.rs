@@ -8,24 +8,22 @@ use maud::html;
 use swelkie_checkers::{AnomalyKind, Metric, ViolationKind};
 use swelkie_protocol::text::{counted, grouped, list, three_digits};
 use swelkie_report::page::{self, Badge, Page, PageKind};
-use swelkie_report::parts::{Block, Cell, Fact, Mark, Medium, Section, write_facts};
+use swelkie_report::parts::{Block, Cell, Fact, Medium, Section, write_facts};
 use swelkie_report::summary::{self, Overview, SummaryWriter, safe};
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
-use super::contender::{Contender, ContenderOutcome, reports};
-use super::{Confirmation, Ranking, RankingMetric};
+use super::contender::{Contender, reports};
+use super::decision::Standing;
+use super::{Confirmation, Extent, Gap, Ranking, RankingMetric};
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
-use crate::suite::failures::{describe_failures, next_command, skipped_sections, verdict_label};
+use crate::suite::failures::{next_command, skipped_sections, verdict_label};
 use crate::suite::scorecard::describe_ignored;
 use crate::suite::terminal::{write_seeds, write_verdict};
-use crate::suite::{Counts, RunResult, group_anomalies};
+use crate::suite::{Counts, RunResult};
 
-/// The caveat before the results if runs are missing.
-const INCOMPLETE: &str = "Some runs are missing, so these results may change.";
-
-/// The maximum number of contenders or kinds of anomaly that a line names.
+/// The maximum number of contenders that a note names.
 pub(super) const MAX_NAMED: usize = 2;
 
 impl RankingMetric {
@@ -39,21 +37,29 @@ impl RankingMetric {
 }
 
 impl Ranking<'_> {
-    /// Writes the conclusion, the table, a line for each contender that failed, and the warnings.
+    /// Writes the conclusion, the table, why each contender failed that did, and the warnings.
     pub fn write(&self, out: &mut SummaryWriter) {
-        if self.contenders.is_empty() {
+        if self.networks.is_empty() {
             write_verdict(out, &self.results);
             return;
         }
-        if !self.is_complete() {
-            out.line(&format!("{}: {INCOMPLETE}", Badge::Incomplete.paint(out)));
+        if let Some(gap) = self.gap() {
+            out.line(&format!(
+                "{}: {}",
+                Badge::Incomplete.paint(out),
+                gap.describe()
+            ));
             for problem in self.results.shard_problems {
                 out.wrapped(&format!("  {}", safe(&problem.to_string())), 4);
             }
         }
-        let conclusion = self.conclusion();
-        for sentence in &conclusion.sentences {
-            out.wrapped(&safe(sentence), 2);
+        for line in self
+            .conclusion()
+            .sentences
+            .iter()
+            .flat_map(|text| text.lines())
+        {
+            out.wrapped(&safe(line), 2);
         }
         self.terminal_table().write(out);
 
@@ -61,12 +67,13 @@ impl Ranking<'_> {
         for section in self.failures(Medium::Terminal) {
             section.write(out);
         }
-        write_facts(out, &self.examples());
-        write_facts(out, &self.facts(conclusion.advice));
+        write_facts(out, &Vec::from_iter(self.details()));
+        write_facts(out, &self.facts());
         write_seeds(out, &self.results);
 
-        let tests = self.results.tests.iter();
-        for section in skipped_sections(tests.filter(|each| self.is_guaranteed(each.test))) {
+        let tests = self.results.tests.iter().zip(self.nodes());
+        let tests = tests.filter_map(|(test, node)| self.is_guaranteed(node).then_some(test));
+        for section in skipped_sections(tests) {
             out.blank_line();
             section.write(out);
         }
@@ -82,12 +89,10 @@ impl Ranking<'_> {
     pub fn page(&self, store: &Path) -> Page {
         let conclusion = self.conclusion();
         let mut facts = crate::suite::page::facts(&self.results);
-        facts.extend(self.facts(conclusion.advice));
-        facts.extend(
-            self.command
-                .iter()
-                .map(|command| Fact::command("repeat", command)),
-        );
+        facts.extend(self.facts());
+        if let Extent::Whole(command) | Extent::Shard(command) = &self.extent {
+            facts.push(Fact::command("repeat", command));
+        }
 
         let mut headline = self.caveats();
         headline.extend(conclusion.title);
@@ -95,24 +100,12 @@ impl Ranking<'_> {
 
         let charts = self.charts();
         let table = self.table(&self.figures(), Medium::Page);
-        let tests = self.results.tests.iter().zip(&self.contenders);
-        let lossy: Vec<_> = tests
-            .filter(|(test, node)| node.outcome.is_comparable() && test.has_failed())
-            .collect();
         let body = html! {
             @if !charts.is_empty() {
                 (page::section("charts", "Trade-offs", html! { div.figures { @for chart in charts { (chart) } } }))
             }
             @if !table.is_empty() { (page::section("contenders", "Contenders", table.render(Some(store)))) }
             @for section in self.failures(Medium::Page) { (section.render(store)) }
-            @if !lossy.is_empty() {
-                (page::section("lossy", "Runs that lost values or missed a limit", html! {
-                    ul { @for (test, node) in lossy {
-                        @let name = Cell { text: node.test.name.clone(), ..self.label(node) };
-                        li { (name.render(Some(store))) ": " (safe(&describe_failures(test))) }
-                    } }
-                }))
-            }
             @for section in skipped_sections(&self.results.tests) { (section.render(store)) }
             (page::warnings(&self.warnings()))
         };
@@ -129,7 +122,7 @@ impl Ranking<'_> {
     /// Returns the conclusion and the table for a job summary.
     #[must_use]
     pub fn overview(&self) -> Overview {
-        if self.contenders.is_empty() {
+        if self.networks.is_empty() {
             return Overview::default();
         }
         let mut table = self.table(&self.figures(), Medium::Terminal);
@@ -140,92 +133,80 @@ impl Ranking<'_> {
     /// Returns the sentences that precede the conclusion, which holds only for the runs that took place.
     fn caveats(&self) -> Vec<String> {
         let problems = self.results.shard_problems.iter().map(ToString::to_string);
-        let incomplete = (!self.is_complete()).then(|| INCOMPLETE.to_owned());
+        let incomplete = self.gap().map(|gap| gap.describe().to_owned());
         incomplete.into_iter().chain(problems).collect()
     }
 
-    /// Returns a section for each contender that has failed or has no verdict. The terminal leaves
-    /// those that failed later to the [examples](Self::examples).
+    /// Returns a section for each contender that has failed.
     fn failures(&self, medium: Medium) -> Vec<Section<'_>> {
         let mut sections = Vec::new();
-        for (test, node) in self.results.tests.iter().zip(&self.contenders) {
-            let is_shown = medium == Medium::Page || self.is_guaranteed(node.test);
-            if let Some(run) = node.worst_run()
-                && run.failed()
-                && !node.outcome.is_comparable()
-                && is_shown
+        for (node, standing) in self.rows() {
+            if standing == Standing::Failed
+                && (medium == Medium::Page || self.is_guaranteed(node))
+                && let Some((_, run)) = node.worst_run()
             {
-                let title = match medium {
-                    Medium::Terminal => describe_failure(node),
-                    Medium::Page => format!("{}: {}", node.test.name, describe_failures(test)),
-                };
-                let crash = first_crash(node.runs).map(|text| Block::Text(text.to_owned()));
+                let place = node
+                    .confirmation
+                    .as_ref()
+                    .and_then(Confirmation::describe_place);
+                let place = place.unwrap_or_else(|| run.name());
+                let crash = first_crash(std::slice::from_ref(run));
                 sections.push(Section {
                     label: verdict_label(run),
-                    title,
-                    blocks: Vec::from_iter(crash),
+                    title: format!("{}, {place}: {}", node.test.name, run.description()),
+                    blocks: Vec::from_iter(crash.map(|text| Block::Text(text.to_owned()))),
                     ..Section::default()
                 });
             }
         }
-
-        if medium == Medium::Terminal {
-            return sections;
-        }
-
-        for confirmation in self.confirmations() {
-            let link = confirmation.failure().and_then(RunResult::link);
-            sections.extend(confirmation.describe_failure().map(|title| Section {
-                label: Cell::marked("Failed later", Mark::Failed).linked(link),
-                title,
-                ..Section::default()
-            }));
-        }
         sections
     }
 
-    /// Returns the facts that lead to the runs that went wrong: those that failed a confirmation, and
-    /// the worst one of the comparison.
-    fn examples(&self) -> Vec<Fact> {
-        let mut facts = Vec::new();
-        for confirmation in self.confirmations() {
-            if let Some((text, run)) = confirmation.describe_failure().zip(confirmation.failure()) {
-                facts.push(Fact::new("failed later", text));
-                facts.extend((facts.len() == 1).then(|| next_command(run)));
-            }
-        }
-
-        let example = [
-            ("first failure", ContenderOutcome::Failed),
-            ("no verdict", ContenderOutcome::Unknown),
-            ("first loss", ContenderOutcome::LostValues),
-        ]
-        .into_iter()
-        .find_map(|(label, outcome)| {
-            let node = self.guaranteed().find(|node| node.outcome == outcome)?;
-            Some((label, node, node.worst_run()?))
-        });
-        if let Some((label, node, run)) = example {
-            let mut text = format!("{}, {}", node.test.name, run.name());
-            if let Some(refusals) = run.describe_refusals() {
-                text += &format!(": {refusals}");
-            } else if run.directory().is_none() {
-                // There is no stored run that could give the details.
-                text += &format!(": {}", run.description());
-            }
-            facts.extend([Fact::new(label, text), next_command(run)]);
-        }
-        facts
+    /// Returns the command that shows the run that went most wrong, if any did.
+    fn details(&self) -> Option<Fact> {
+        let rows = self.rows().filter(|(node, _)| self.is_guaranteed(node));
+        let runs = rows.filter_map(|(node, standing)| Some((standing, node.worst_run()?.1)));
+        let (_, run) = runs.min_by_key(|&(standing, _)| std::cmp::Reverse(standing))?;
+        Some(next_command(run))
     }
 
-    fn confirmations(&self) -> impl Iterator<Item = &Confirmation> {
-        self.contenders.iter().flat_map(|node| &node.confirmation)
-    }
-
-    fn facts(&self, advice: Option<String>) -> Vec<Fact> {
-        let advice = advice.map(|advice| Fact::new("more runs", advice));
+    fn facts(&self) -> Vec<Fact> {
         let conditions = Fact::new("conditions", self.conditions());
-        advice.into_iter().chain([conditions]).collect()
+        self.explain_exit_status()
+            .into_iter()
+            .chain([conditions])
+            .collect()
+    }
+
+    /// Says why the exit status is not 0, if there is a choice on every network.
+    fn explain_exit_status(&self) -> Option<Fact> {
+        let status = self.results.exit_status;
+        let mut decisions = self.networks.iter().map(|network| &network.decision);
+        if status == ExitStatus::Success || decisions.clone().any(|each| each.winner().is_none()) {
+            return None;
+        }
+
+        let mut judged = self.judged_runs();
+        judged.retain(|run| run.status == status);
+        let mut rows = self.rows().collect_vec();
+        rows.retain(|(node, _)| {
+            judged
+                .iter()
+                .any(|run| std::ptr::eq(run.node.test, node.test))
+        });
+        if rows.is_empty() {
+            return None;
+        }
+
+        let mut text = format!(
+            "{}, because {}",
+            status.code(),
+            Ranking::describe_standings(&rows)
+        );
+        if self.is_varied && decisions.any(|each| !each.has_found_setting()) {
+            text += ", and the choice is not one of your settings";
+        }
+        Some(Fact::new("exit status", text))
     }
 
     /// Returns the warnings of the contenders that have not crashed. For a contender that has
@@ -239,40 +220,36 @@ impl Ranking<'_> {
     /// Returns the badge of the page, or `None` unless a contender failed, none qualifies, or the
     /// results are incomplete. Lost values and missed limits do not count as failures here.
     fn badge(&self) -> Option<Badge> {
-        let later = self.contenders.iter().filter_map(Contender::later_failure);
-        let outcomes = self.guaranteed().map(|node| node.outcome);
-        let mut outcomes = outcomes.chain(later.map(ContenderOutcome::of_run));
-        if outcomes.any(|outcome| outcome == ContenderOutcome::Failed) {
+        let rows = self.rows().filter(|(node, _)| self.is_guaranteed(node));
+        let standings = rows.map(|(_, standing)| standing).collect_vec();
+        if standings.contains(&Standing::Failed) {
             return Some(Badge::Failed);
         }
 
-        let is_comparable = self.guaranteed().all(|node| node.outcome.is_comparable());
+        let is_open = self.gap() == Some(Gap::Runs) || standings.contains(&Standing::NoVerdict);
         match self.results.exit_status {
             ExitStatus::Success => None,
-            ExitStatus::Failure if self.is_complete() && is_comparable => {
-                let mut choices = self.choices();
-                let has_no_answer =
-                    choices.any(|each| each.has_given_up() || each.eligible.is_empty());
-                has_no_answer.then_some(Badge::Failed)
+            ExitStatus::Failure
+                if self
+                    .networks
+                    .iter()
+                    .any(|each| each.decision.has_no_candidate())
+                    && !is_open =>
+            {
+                Some(Badge::Failed)
             }
+            ExitStatus::Failure if !is_open && self.gap().is_none() => None,
             _ => Some(Badge::Incomplete),
         }
     }
 
     /// Returns `true` if the workload spreads values, so that a cost is given per value.
     pub(super) fn spreads_values(&self) -> bool {
-        let mut nodes = self.contenders.iter();
-        nodes.any(|node| node.messages_per_value.is_some())
-    }
-
-    /// Returns `true` if there are runs, and none is missing.
-    pub(super) fn is_complete(&self) -> bool {
-        let counts = Counts::from_runs(self.results.runs());
-        counts.total() > 0 && counts.skipped == 0 && self.results.shard_problems.is_empty()
+        self.nodes().any(|node| node.messages_per_value.is_some())
     }
 
     pub(super) fn has_losses(&self) -> bool {
-        let mut shares = self.contenders.iter().filter_map(Contender::reached_all);
+        let mut shares = self.nodes().filter_map(|node| node.reached_all());
         shares.any(|share| share < 1.0)
     }
 
@@ -280,16 +257,18 @@ impl Ranking<'_> {
     /// Of several networks, it has the conditions that they share.
     fn conditions(&self) -> String {
         let networks: Vec<Vec<String>> = self
-            .networks()
-            .map(|nodes| self.conditions_of(nodes))
+            .networks
+            .iter()
+            .map(|network| self.conditions_of(&network.nodes))
             .collect();
         let mut parts = networks.first().cloned().unwrap_or_default();
         parts.retain(|part| networks.iter().all(|other| other.contains(part)));
 
-        let nodes = &self.contenders;
-        let values = nodes.iter().map(|node| node.sample.acknowledged.successes);
-        let runs = nodes
-            .iter()
+        let values = self
+            .nodes()
+            .map(|node| node.entry.sample.acknowledged.successes);
+        let runs = self
+            .nodes()
             .map(|node| Counts::from_runs(node.runs).completed());
         let mut amount = format!("{} per contender", format_counts(runs, "run", "runs"));
         if networks.len() > 1 {
@@ -330,7 +309,7 @@ impl Ranking<'_> {
     /// that it picked all of them.
     fn saturated_samples(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for node in &self.contenders {
+        for node in self.nodes() {
             // Check every run, because a random topology differs between runs.
             let texts: Option<Vec<String>> = reports(node.runs)
                 .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
@@ -369,10 +348,7 @@ impl Ranking<'_> {
         Cell {
             text: test.contender_name().to_owned(),
             remark: (!remarks.is_empty()).then(|| remarks.join("; ")),
-            link: node
-                .later_failure()
-                .or(node.worst_run())
-                .and_then(RunResult::link),
+            link: node.worst_run().and_then(|(_, run)| run.link()),
             ..Cell::default()
         }
     }
@@ -390,22 +366,6 @@ pub(super) fn format_counts(
     } else {
         format!("{} to {} {plural}", grouped(min), grouped(max))
     }
-}
-
-/// Returns a text such as `mine in 3 of 5 runs: crash`, about the runs that decide the outcome of `node`.
-fn describe_failure(node: &Contender) -> String {
-    let outcome = node.outcome;
-    let runs = node.runs.iter();
-    let worst = runs.filter(|run| ContenderOutcome::of_run(run) == outcome);
-    let groups = group_anomalies(worst.clone());
-    let kinds: Vec<&str> = groups.iter().map(|group| group.kind.as_str()).collect();
-    format!(
-        "{} in {} of {}: {}",
-        node.test.name,
-        grouped(worst.count() as u64),
-        counted(Counts::from_runs(node.runs).completed(), "run", "runs"),
-        list(&kinds, MAX_NAMED)
-    )
 }
 
 /// Returns the description of the first crash in `runs`, which has its signal or exit status. The

@@ -3,7 +3,8 @@
 use swelkie_checkers::catalog::{TIME_TO_ALL, TIME_TO_REPLY};
 use swelkie_spec::RunSpec;
 
-use super::contender::{Contender, Spread, reports};
+use super::contender::{Contender, reports};
+use super::entry::Spread;
 
 pub(super) const MEDIAN: &str = "p50";
 pub(super) const MAX: &str = "max";

@@ -4,38 +4,49 @@
 //! With lists of conditions, each contender has one test for each combination, which is called a
 //! *network*. It is judged only against the contenders on the same network.
 //!
-//! Each metric is reported as the mean, minimum and maximum over a node's runs. A survey of all
-//! strategies also shows what each strategy is good for and which faults it tolerates.
+//! ```text
+//!   runs ─► contender ─► entry ─► decide ─► decision ─┬─► confirmation (more runs)
+//!                                                     └─► conclusion, table, charts, export, ci
+//! ```
+//!
+//! [`decide`] has all the rules. The views take every judgment from its decision, and only details
+//! from the runs.
 
 mod charts;
-mod choice;
 mod ci;
 mod conclusion;
 mod confirmation;
 mod contender;
+mod decide;
+mod decision;
 mod display;
+mod entry;
+mod export;
 mod latency;
 mod table;
+#[cfg(test)]
+mod tests;
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::collections::BTreeMap;
 
 use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
 use strum::VariantArray;
-use swelkie_checkers::Validity;
-use swelkie_lab::spreadsheet::{self, write_row};
 use swelkie_nodes::registry::NodeEntry;
+use swelkie_spec::RunSpec;
+use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
-use self::choice::compare_scores;
-use self::contender::{Contender, Spread};
-use self::latency::{Latency, MEDIAN};
-use super::json::worst_json;
+use self::contender::Contender;
+use self::decide::decide;
+use self::decision::{Answer, Decision, Id, Standing};
+use self::entry::Confirmed;
+use self::latency::{Latency, MAX, MEDIAN};
 use super::{Counts, Results, TestCase};
 
 pub use confirmation::Confirmation;
+pub use decide::FRESH_SEEDS;
+pub use entry::Rules;
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, VariantArray)]
@@ -78,6 +89,18 @@ impl RankingMetric {
             .find(|metric| metric.key() == key)
     }
 
+    /// Returns the name under which runs of `spec` have the figure.
+    fn name(self, spec: &RunSpec) -> String {
+        let workload = spec.workload();
+        match self {
+            RankingMetric::Messages => MESSAGES_PER_OPERATION.to_owned(),
+            RankingMetric::MedianLatency => Latency::of(spec).metric_name(workload, MEDIAN),
+            RankingMetric::MaxLatency => Latency::of(spec).metric_name(workload, MAX),
+            RankingMetric::Bytes => BYTES_PER_OPERATION.to_owned(),
+            RankingMetric::Lost => format!("{workload}.anomalies.lost"),
+        }
+    }
+
     fn is_latency(self) -> bool {
         matches!(
             self,
@@ -115,21 +138,87 @@ pub fn describe_network<'s>(conditions: impl IntoIterator<Item = &'s Setting>) -
         .join(", ")
 }
 
-/// The results of a comparison. On each network, the most reliable nodes come first, with the best of
-/// those at the top. A survey is first grouped by the faults that its nodes tolerate.
+/// The part of a comparison that some runs are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Extent {
+    /// The whole comparison, which this command repeats.
+    Whole(String),
+    /// One shard, which this command repeats. It cannot give the answer.
+    Shard(String),
+    /// The merged shards, which confirm no winner.
+    Merged,
+}
+
+/// What a comparison lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Gap {
+    Runs,
+    /// The other tests of the suite, which a merge cannot run.
+    OtherTests,
+}
+
+impl Gap {
+    fn describe(self) -> &'static str {
+        match self {
+            Gap::Runs => "Some runs are missing, so there is no answer yet.",
+            Gap::OtherTests => "The shards have left out the suite's other tests.",
+        }
+    }
+}
+
+/// The contenders on one network, and the decision among them.
+struct Network<'a> {
+    /// The contenders, in the order of the rows.
+    nodes: Vec<Contender<'a>>,
+    decision: Decision,
+}
+
+impl<'a> Network<'a> {
+    /// Puts the contenders that can win first, and orders them by the metric of `--sort`. The others
+    /// follow in the order of their outcome, the least reliable at the end. A survey is first grouped
+    /// by the faults that its nodes tolerate.
+    fn new(mut nodes: Vec<Contender<'a>>, rules: Rules) -> Network<'a> {
+        let decision = decide(&nodes.iter().map(|node| &node.entry).collect_vec(), rules);
+        nodes.sort_by(|a, b| {
+            let [a, b] = [&a.entry, &b.entry];
+            let by_tolerance = match rules.kind {
+                RankingKind::Survey => a.tolerance.cmp(&b.tolerance),
+                RankingKind::Comparison => Ordering::Equal,
+            };
+            let by_reliability = match [a, b].map(|each| decision.eligible.contains(&each.id)) {
+                [false, false] => a
+                    .outcome
+                    .cmp(&b.outcome)
+                    .then(b.reach_order(a))
+                    .then(b.meets_limits.cmp(&a.meets_limits)),
+                [a_can_win, b_can_win] => b_can_win.cmp(&a_can_win),
+            };
+            by_tolerance
+                .then(by_reliability)
+                .then_with(|| a.order(b, rules.sort, rules.cost()))
+        });
+        Network { nodes, decision }
+    }
+
+    fn node(&self, id: Id) -> &Contender<'a> {
+        let node = self.nodes.iter().find(|node| node.entry.id == id);
+        node.expect("a decision names only the contenders on its network")
+    }
+
+    /// Iterates over the contenders with their standings.
+    fn rows(&self) -> impl Iterator<Item = (&Contender<'a>, Standing)> + Clone {
+        let nodes = self.nodes.iter();
+        nodes.map(|node| (node, self.decision.standings[&node.entry.id]))
+    }
+}
+
+/// The results of a comparison.
 pub struct Ranking<'a> {
-    /// The results in ranking order.
+    /// The results, in the order of the rows.
     pub results: Results<'a>,
-    /// The command that repeats the comparison, if it is known.
-    pub command: Option<String>,
-    /// `true` if a single winner must be confirmed before it is recommended, as in a sweep.
-    pub confirms_winner: bool,
-    /// `true` if the runs are only those of one shard, which cannot give the answer.
-    pub is_shard: bool,
-    /// The contenders, in the same order.
-    contenders: Vec<Contender<'a>>,
-    metric: RankingMetric,
-    kind: RankingKind,
+    networks: Vec<Network<'a>>,
+    rules: Rules,
+    extent: Extent,
     latency: Latency,
     /// `true` if some contenders come from `--vary`.
     is_varied: bool,
@@ -142,189 +231,89 @@ pub struct Ranking<'a> {
 }
 
 impl<'a> Ranking<'a> {
-    /// Sorts `results` by `metric`. The runs must have kept their
-    /// [`reports`](super::SuiteLimits::reports).
+    /// Decides the comparison. The runs must have kept their [`reports`](super::SuiteLimits::reports).
     #[must_use]
-    pub fn new(results: Results<'a>, metric: RankingMetric, kind: RankingKind) -> Ranking<'a> {
-        let latency = results
-            .suite
-            .first()
-            .map_or(Latency::TimeToReply, |test| Latency::of(&test.spec));
-        let tests = results.tests.iter();
-        let contenders: Vec<Contender> = tests.map(|test| Contender::new(test, latency)).collect();
+    pub fn new(results: Results<'a>, rules: Rules, extent: Extent) -> Ranking<'a> {
+        let is_complete = has_all_runs(&results) && !matches!(extent, Extent::Shard(_));
+        let mut networks = Vec::new();
+        for tests in results
+            .tests
+            .chunk_by(|a, b| a.test.network == b.test.network)
+        {
+            let nodes = tests.iter().map(|test| Contender::new(test, is_complete));
+            networks.push(Network::new(nodes.collect(), rules));
+        }
 
+        let first = results.suite.first();
         let is_varied = results.suite.iter().any(|test| !test.settings.is_empty());
-        let is_uniform = is_varied && contenders.iter().all(|node| node.left_topology);
+        let mut nodes = networks.iter().flat_map(|network| &network.nodes);
+        let is_uniform = is_varied && nodes.all(|node| node.left_topology);
         let mut ranking = Ranking {
-            has_simulations: contenders.iter().any(|node| node.test.spec.sim()),
-            marks_topology: kind == RankingKind::Comparison && !is_uniform,
+            latency: first.map_or(Latency::TimeToReply, |test| Latency::of(&test.spec)),
+            has_simulations: results.tests.iter().any(|each| each.test.spec.sim()),
+            marks_topology: rules.kind == RankingKind::Comparison && !is_uniform,
             results,
-            command: None,
-            confirms_winner: is_varied,
-            is_shard: false,
-            contenders,
-            metric,
-            kind,
-            latency,
+            networks,
+            rules,
+            extent,
             is_varied,
         };
-        ranking.sort();
-        ranking.update_exit_status();
+        ranking.update_results();
         ranking
     }
 
-    /// Puts the contenders that can win first, and orders them by the metric. The others follow in
-    /// the order of their outcome, the least reliable at the end.
-    fn sort(&mut self) {
-        let eligible = self.choices().flat_map(|choice| choice.eligible);
-        let eligible: BTreeSet<&String> = eligible.map(|node| &node.test.name).collect();
-
-        let metric = self.metric;
-        let order = |a: &Contender, b: &Contender| {
-            let by_reliability = match [a, b].map(|node| eligible.contains(&node.test.name)) {
-                [true, true] => Ordering::Equal,
-                [true, false] => Ordering::Less,
-                [false, true] => Ordering::Greater,
-                [false, false] => {
-                    let [reach_a, reach_b] = [a, b].map(|node| node.reached_all().unwrap_or(1.0));
-                    a.outcome
-                        .cmp(&b.outcome)
-                        .then(reach_b.total_cmp(&reach_a))
-                        .then(b.meets_limits.cmp(&a.meets_limits))
-                }
-            };
-            let [served_a, served_b] = [a, b].map(|node| node.sample.served_per_run());
-            by_reliability
-                .then_with(|| compare_scores(a, b, metric))
-                .then_with(|| compare_scores(a, b, RankingMetric::Messages))
-                .then_with(|| served_b.total_cmp(&served_a))
-                .then_with(|| a.test.name.cmp(&b.test.name))
-        };
-        for nodes in self
-            .contenders
-            .chunk_by_mut(|a, b| a.test.network == b.test.network)
-        {
-            nodes.sort_by(order);
-            if self.kind == RankingKind::Survey {
-                // The sort is stable, so nodes with the same tolerance stay ranked by the metric.
-                nodes.sort_by_cached_key(|node| Tolerance::from_test(node.test));
-            }
-        }
-
-        let names = self.contenders.iter().map(|node| &node.test.name);
+    /// Gives the results the order of the rows, and the exit status of the comparison.
+    fn update_results(&mut self) {
+        let names = self
+            .networks
+            .iter()
+            .flat_map(|network| &network.nodes)
+            .map(|node| &node.test.name);
         let positions: BTreeMap<&String, usize> = names.zip(0..).collect();
         self.results
             .tests
             .sort_by_key(|results| positions[&results.test.name]);
+        self.results.exit_status = self.exit_status();
     }
 
-    /// Returns the nodes whose failures count toward the exit status.
-    fn guaranteed(&self) -> impl Iterator<Item = &Contender<'a>> {
-        let nodes = self.contenders.iter();
-        nodes.filter(|node| self.is_guaranteed(node.test))
+    /// Iterates over the contenders on all networks.
+    fn nodes(&self) -> impl Iterator<Item = &Contender<'a>> + Clone {
+        self.networks.iter().flat_map(|network| &network.nodes)
     }
 
-    /// Returns `true` unless `test` is a probabilistic strategy in a survey.
-    fn is_guaranteed(&self, test: &TestCase) -> bool {
-        match self.kind {
-            RankingKind::Comparison => true,
-            RankingKind::Survey => Tolerance::from_test(test) != Tolerance::Probabilistic,
+    /// Iterates over the contenders on all networks, with their standings.
+    fn rows(&self) -> impl Iterator<Item = (&Contender<'a>, Standing)> + Clone {
+        self.networks.iter().flat_map(Network::rows)
+    }
+
+    /// Returns what keeps the comparison from being complete, if anything does.
+    fn gap(&self) -> Option<Gap> {
+        let mut confirmations = self.nodes().map(|node| node.entry.confirmation);
+        if !has_all_runs(&self.results) || confirmations.contains(&Some(Confirmed::Unfinished)) {
+            return Some(Gap::Runs);
         }
+        let mut answers = self.networks.iter().map(|network| &network.decision.answer);
+        let is_unconfirmed = answers.any(|answer| matches!(answer, Answer::Confirm { .. }));
+        (is_unconfirmed && self.rules.has_other_tests && self.extent == Extent::Merged)
+            .then_some(Gap::OtherTests)
     }
 
-    /// Returns the JSON of a suite, with the first seed and the ranking added.
-    #[must_use]
-    pub fn json(&self) -> Value {
-        let first_seed = self
-            .results
-            .suite
-            .first()
-            .and_then(|test| test.seeds.get(0));
-        let nodes = self.contenders.iter().map(|node| {
-            let mut fields = Map::from_iter(fields(node, self.latency));
-            fields.insert(
-                "settings".to_owned(),
-                setting_fields(&node.test.settings).collect(),
-            );
-            if !node.test.network.is_empty() {
-                fields.insert(
-                    "network".to_owned(),
-                    setting_fields(&node.test.network).collect(),
-                );
-            }
-            fields
-        });
-
-        let mut json = super::json(&self.results);
-        json["seed"] = json!(first_seed);
-        json["nodes"] = nodes.collect();
-        for (index, node) in self.contenders.iter().enumerate() {
-            let fresh = node.confirmation.iter().flat_map(Confirmation::fresh_runs);
-            json["tests"][index]["worst"] = worst_json(node.test, node.runs.iter().chain(fresh));
-        }
-        json
-    }
-
-    /// Writes the ranking as CSV. The name is followed by a column for each listed condition and for
-    /// each parameter of `--vary`, and the aggregated warnings are in the last column.
-    ///
-    /// # Errors
-    /// Returns an error if writing to `out` fails.
-    pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
-        let mut csv = spreadsheet::writer(out);
-        let settings = self.results.suite.iter().flat_map(|test| &test.settings);
-        let parameters: Vec<&String> = settings.map(|each| &each.parameter).unique().collect();
-        for (index, node) in self.contenders.iter().enumerate() {
-            let mut row = fields(node, self.latency);
-            let after_conditions = 1 + node.test.network.len();
-            row.splice(1..1, setting_fields(&node.test.network));
-            row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
-            let settings: Vec<(String, Value)> = parameters
-                .iter()
-                .map(|parameter| setting_field(node.test, parameter, &row))
-                .collect();
-            row.splice(after_conditions..after_conditions, settings);
-
-            if index == 0 {
-                write_row(&mut csv, row.iter().map(|(name, _)| name))?;
-            }
-            write_row(&mut csv, row.iter().map(|(_, value)| csv_cell(value)))?;
-        }
-        csv.flush()
+    /// Returns `true` unless `node` is a probabilistic strategy in a survey, whose failures do not
+    /// count toward the exit status.
+    fn is_guaranteed(&self, node: &Contender) -> bool {
+        self.rules.kind == RankingKind::Comparison
+            || node.entry.tolerance != Tolerance::Probabilistic
     }
 }
 
-fn setting_fields(settings: &[Setting]) -> impl Iterator<Item = (String, Value)> {
-    settings
-        .iter()
-        .map(|each| (each.parameter.clone(), json!(each.value)))
-}
-
-fn csv_cell(value: &Value) -> String {
-    match value {
-        Value::Null => String::new(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
-}
-
-/// Returns the title and the cell of the column of `parameter`, in a CSV row with the `others`.
-fn setting_field(test: &TestCase, parameter: &str, others: &[(String, Value)]) -> (String, Value) {
-    // A parameter may be called `mode` or `max`, as other columns are. No parameter has a colon.
-    let title = if others.iter().any(|(name, _)| name == parameter) {
-        format!("vary:{parameter}")
-    } else {
-        parameter.to_owned()
-    };
-    let setting = test
-        .settings
-        .iter()
-        .find(|each| each.parameter == parameter);
-    (title, json!(setting.map(|each| &each.value)))
+/// Returns `true` if there are runs, and none is missing.
+fn has_all_runs(results: &Results) -> bool {
+    let counts = Counts::from_runs(results.runs());
+    counts.total() > 0 && counts.skipped == 0 && results.shard_problems.is_empty()
 }
 
 /// The faults under which a node guarantees delivery, from the most tolerant to the least.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Tolerance {
     /// The node is a program, or claims no guarantees for its parameters.
     Unknown,
@@ -364,56 +353,4 @@ impl Tolerance {
 /// Returns the entry of the tested node, or `None` if the node is a program.
 fn registry_entry(test: &TestCase) -> Option<&NodeEntry> {
     test.harness.registry.find(test.spec.builtin.as_deref()?)
-}
-
-/// Returns the names and values of the fields that describe a node in JSON and CSV.
-fn fields(node: &Contender, latency: Latency) -> Vec<(String, Value)> {
-    let counts = Counts::from_runs(node.runs);
-    let further = node.confirmation.iter().flat_map(|each| &each.runs);
-    let runs = node.runs.iter().chain(further);
-    let verdicts = runs.filter_map(|run| Some(run.summary()?.validity));
-    let worst_verdict = verdicts.min().unwrap_or(Validity::Unknown);
-    let mut fields = vec![
-        ("node".to_owned(), json!(node.test.contender_name())),
-        ("mode".to_owned(), json!(node.test.spec.mode())),
-        ("validity".to_owned(), json!(worst_verdict)),
-        ("runs".to_owned(), json!(counts.completed())),
-        ("failed".to_owned(), json!(counts.failed)),
-    ];
-
-    for metric in RankingMetric::ALL {
-        fields.extend(spread_fields(metric.key(), node.measure(metric)));
-    }
-    fields.extend(spread_fields("reached_all", node.reach()));
-    fields.extend(spread_fields("msgs_per_value", node.messages_per_value));
-
-    let mut runs = node.sample.runs.iter();
-    let has_ranges =
-        runs.any(|run| run.has_followed_values(node.test.spec.workload()) == Some(false));
-    let source = match latency {
-        Latency::TimeToAll if has_ranges => "reads",
-        Latency::TimeToAll => "messages",
-        Latency::TimeToReply => "operations",
-    };
-    fields.push(("latency_source".to_owned(), json!(source)));
-    fields.push(("ignores_topology".to_owned(), json!(node.left_topology)));
-
-    let time_to_reply = Latency::TimeToReply.spread(node, MEDIAN);
-    fields.extend(spread_fields("ok_ops", node.successful_operations()));
-    fields.extend(spread_fields("op_latency", time_to_reply));
-    fields.push(("confirmed".to_owned(), json!(node.is_confirmed())));
-    fields
-}
-
-/// Returns the fields for the mean, the minimum and the maximum of a figure. A range has no mean,
-/// and a missing upper end becomes `null` too.
-fn spread_fields(key: &str, spread: Option<Spread>) -> [(String, Value); 3] {
-    [
-        (key.to_owned(), json!(spread.and_then(Spread::exact))),
-        (format!("{key}_low"), json!(spread.map(|spread| spread.min))),
-        (
-            format!("{key}_high"),
-            json!(spread.map(|spread| spread.max)),
-        ),
-    ]
 }

@@ -3,6 +3,7 @@
 
 use itertools::Itertools as _;
 use swelkie_checkers::Validity;
+use swelkie_engine::RecoveryKind;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{grouped, table, three_digits};
 use swelkie_protocol::units::percent;
@@ -10,15 +11,15 @@ use swelkie_report::parts::{Cell, MIN_NAME_WIDTH, Mark, Medium, Table};
 use textwrap::core::Word;
 use textwrap::{Options, WordSeparator};
 
-use super::choice::{Choice, Shortfall};
-use super::contender::{Contender, ContenderOutcome, Spread};
+use super::contender::Contender;
+use super::decision::Standing;
 use super::display::MAX_NAMED;
+use super::entry::{Outcome, Spread};
 use super::latency::{Latency, MAX, MEDIAN};
 use super::{Confirmation, Ranking, RankingKind, RankingMetric, Tolerance, registry_entry};
-use crate::suite::figures::RunFigures;
 use crate::suite::scorecard::{format_limit, label};
 use crate::suite::worst::{TrackedMetric, tracked_metrics};
-use crate::suite::{Counts, TestCase, group_anomalies};
+use crate::suite::{Counts, TestCase};
 
 /// The width into which the table for the terminal is fitted.
 const MAX_WIDTH: usize = 100;
@@ -101,7 +102,7 @@ impl Figure {
     /// Returns the cell of `node`, or `None` if nothing was measured.
     fn cell(self, node: &Contender, latency: Latency) -> Option<Cell> {
         let (metric, spread) = match self {
-            Figure::Metric(metric) => (metric, node.measure(metric)?),
+            Figure::Metric(metric) => (metric, node.entry.measure(metric)?),
             Figure::Priority(priority) => {
                 let spread = latency.spread(node, &format!("{}.{MEDIAN}", priority.as_str()))?;
                 (RankingMetric::MedianLatency, spread)
@@ -137,9 +138,9 @@ impl Ranking<'_> {
     pub(super) fn figures(&self) -> Vec<Figure> {
         let limits = self.limits();
         let has_limit = |figure: &Figure| {
-            let name = match (figure, self.contenders.first()) {
-                (Figure::Metric(metric), Some(node)) => node.metric_name(*metric),
-                (Figure::OperationLatency, _) => &Latency::TimeToReply.metric_name("", MEDIAN),
+            let name = match (figure, self.results.suite.first()) {
+                (Figure::Metric(metric), Some(test)) => metric.name(&test.spec),
+                (Figure::OperationLatency, _) => Latency::TimeToReply.metric_name("", MEDIAN),
                 _ => return false,
             };
             limits.iter().any(|limit| limit.name == name)
@@ -168,8 +169,7 @@ impl Ranking<'_> {
         operations.retain(|figure| figures.contains(figure));
         let (mut expendable, telling): (Vec<Figure>, Vec<Figure>) =
             operations.into_iter().partition(|figure| {
-                let nodes = self.contenders.iter();
-                nodes
+                self.nodes()
                     .map(|node| Some(figure.cell(node, self.latency)?.text))
                     .all_equal()
             });
@@ -178,7 +178,7 @@ impl Ranking<'_> {
             Figure::Metric(RankingMetric::Bytes),
             Figure::Metric(RankingMetric::MaxLatency),
         ]);
-        if self.kind == RankingKind::Survey {
+        if self.rules.kind == RankingKind::Survey {
             // A survey can also do without these columns. Its recommendations use the messages per
             // operation, and its `tolerates` column says which strategies may miss nodes.
             expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
@@ -188,9 +188,9 @@ impl Ranking<'_> {
             .extend([RankingMetric::MedianLatency, RankingMetric::Messages].map(Figure::Metric));
 
         // Keep the column by which the table is sorted. For messages, that is the one per value.
-        let sorted_by = match self.metric {
+        let sorted_by = match self.rules.sort {
             RankingMetric::Messages
-                if self.kind == RankingKind::Comparison && self.spreads_values() =>
+                if self.rules.kind == RankingKind::Comparison && self.spreads_values() =>
             {
                 Figure::MessagesPerValue
             }
@@ -215,7 +215,7 @@ impl Ranking<'_> {
 
         let mut shared = Vec::new();
         for figure in uniform.iter().filter(|figure| !figures.contains(figure)) {
-            let cell = figure.cell(&self.contenders[0], self.latency);
+            let cell = figure.cell(&self.networks[0].nodes[0], self.latency);
             let title = figure.title(self.latency, &[]).replace('\n', " ");
             shared.extend(cell.map(|cell| format!("{title} {}", cell.text)));
         }
@@ -233,42 +233,49 @@ impl Ranking<'_> {
     }
 
     pub(super) fn table(&self, figures: &[Figure], medium: Medium) -> Table {
-        let nodes = &self.contenders;
         // Leave out the columns that no contender has a figure for. Some figures exist only for
         // workloads that spread values, such as broadcast.
-        let figures: Vec<Figure> = figures
-            .iter()
-            .copied()
-            .filter(|figure| {
-                nodes
-                    .iter()
-                    .any(|node| figure.cell(node, self.latency).is_some())
-            })
-            .collect();
+        let mut figures = figures.to_vec();
+        figures.retain(|figure| {
+            self.nodes()
+                .any(|node| figure.cell(node, self.latency).is_some())
+        });
+
+        // In a terminal, a survey has no room for a column of results.
+        let is_survey = self.rules.kind == RankingKind::Survey;
+        let has_results = !is_survey || medium == Medium::Page;
 
         let mut rows = Vec::new();
-        for choice in self.choices() {
-            let chosen = self.chosen(&choice);
-            for node in choice.nodes {
-                let mut row = vec![self.label(node)];
-                row.extend(node.test.network.iter().map(|each| Cell::from(&each.value)));
-                match self.kind {
-                    RankingKind::Comparison => row.push(self.result(node, &choice, chosen)),
-                    RankingKind::Survey => row.extend([use_case(node).into(), tolerance(node)]),
-                }
-                for figure in &figures {
-                    row.push(figure.cell(node, self.latency).unwrap_or("–".into()));
-                }
-                rows.push(row);
+        for (node, standing) in self.rows() {
+            let mut row = vec![self.label(node)];
+            row.extend(node.test.network.iter().map(|each| Cell::from(&each.value)));
+            row.extend(has_results.then(|| result(node, standing)));
+            if is_survey {
+                row.extend([
+                    use_case(node).into(),
+                    tolerance(
+                        node,
+                        if has_results {
+                            Standing::Passed
+                        } else {
+                            standing
+                        },
+                    ),
+                ]);
             }
+            for figure in &figures {
+                row.push(figure.cell(node, self.latency).unwrap_or("–".into()));
+            }
+            rows.push(row);
         }
 
+        let conditions = self.nodes().take(1).flat_map(|node| &node.test.network);
         let mut labels = vec!["contender"];
-        let conditions = nodes.iter().take(1).flat_map(|node| &node.test.network);
         labels.extend(conditions.map(|each| each.parameter.as_str()));
-        match self.kind {
-            RankingKind::Comparison => labels.push("result"),
-            RankingKind::Survey => labels.extend(["good for", "tolerates"]),
+        let label_columns = labels.len();
+        labels.extend(has_results.then_some("result"));
+        if is_survey {
+            labels.extend(["good for", "tolerates"]);
         }
         let limits = self.limits();
         let titles: Vec<String> = figures
@@ -277,68 +284,33 @@ impl Ranking<'_> {
             .collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(&labels, &titles, &rows);
-        table.label_columns += nodes.first().map_or(0, |node| node.test.network.len());
-        self.explain_figures(&mut table, &figures, medium);
+        table.label_columns = label_columns;
+        if medium == Medium::Page {
+            self.define_figures(&mut table, &figures);
+        }
+
+        if figures.contains(&Figure::Reach) && self.nodes().any(Contender::has_uncounted_values) {
+            table.note("values that reached all: leaves out unanswered values, and refusals under faults or loss");
+        }
+        self.note_ranges(&mut table);
+        if self.marks_topology && self.nodes().any(|node| node.left_topology) {
+            table.note(
+                "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
+            );
+        }
         table
     }
 
-    /// Returns the cell that says whether `node` has won, or why it has not. If all cells are empty,
-    /// the table has no such column.
-    fn result(&self, node: &Contender, choice: &Choice, chosen: Option<&Contender>) -> Cell {
-        let mut rivals = choice.eligible.iter();
-        let is_beaten = rivals.any(|rival| self.beats(rival, node, choice));
-
-        let (text, mark) = match (node.outcome, choice.shortfall(node)) {
-            (ContenderOutcome::Unknown, _) => ("UNKNOWN", Mark::Undecided),
-            (ContenderOutcome::Failed, _) => ("FAILED", Mark::Failed),
-            (ContenderOutcome::Skipped, _) => ("skipped", Mark::Undecided),
-            (_, Some(Shortfall::FailedLater)) => ("failed later", Mark::Failed),
-            (_, Some(Shortfall::RefusedValues)) => ("refused values", Mark::Missed),
-            (_, Some(Shortfall::LostValues)) => ("lost values", Mark::Missed),
-            (_, Some(Shortfall::FewerOperations)) => ("served less", Mark::Missed),
-            (_, Some(Shortfall::MissedLimit)) => ("missed limit", Mark::Missed),
-            _ if node.is_winner() || node.is_among(chosen.as_slice()) => ("winner", Mark::Winner),
-            (ContenderOutcome::LostValues, _) => ("lost values", Mark::Missed),
-            _ if self.is_shard => ("", Mark::Plain),
-            // A single unbeaten contender is already plain from the conclusion.
-            _ if node.is_among(&choice.unbeaten) && choice.unbeaten.len() > 1 => {
-                ("unbeaten", Mark::Winner)
-            }
-            _ if is_beaten && self.has_limits() => ("costs more", Mark::Plain),
-            _ if is_beaten => ("beaten", Mark::Plain),
-            _ => ("", Mark::Plain),
-        };
-        // A limit that a fresh seed has missed shows in its own column.
-        let failed_test = node
-            .confirmation
-            .as_ref()
-            .and_then(Confirmation::failed_test);
-        let anomalies = node
-            .later_failure()
-            .filter(|run| !run.has_only_limits_against_it());
-        let groups = group_anomalies(anomalies);
-        let kinds = groups.iter().map(|group| &group.kind).join(", ");
-        Cell {
-            remark: failed_test
-                .map(|test| test.name.clone())
-                .or((!kinds.is_empty()).then_some(kinds)),
-            ..Cell::marked(text, mark)
-        }
-    }
-
-    /// Adds the notes that explain the columns with these `figures` to `table`.
-    fn explain_figures(&self, table: &mut Table, figures: &[Figure], medium: Medium) {
-        let nodes = &self.contenders;
+    /// Adds the definitions of the columns with these `figures` to `table`.
+    fn define_figures(&self, table: &mut Table, figures: &[Figure]) {
         if figures
             .iter()
             .any(|figure| matches!(figure, Figure::Limit(_)))
         {
             table.note("a column with a limit shows the figure of the worst run");
         }
-        if nodes.iter().any(Contender::is_winner) {
-            table.note(
-                "a winner has also passed fresh seeds, which count only in a column with a limit",
-            );
+        if self.nodes().any(|node| node.confirmation.is_some()) {
+            table.note("the runs with fresh seeds count only for the limits and the values that reached all");
         }
         if figures.contains(&Figure::Successes) {
             table.note("ok ops: the client operations that succeeded in a run");
@@ -348,21 +320,11 @@ impl Ranking<'_> {
                 "values that reached all: counted over all runs; other runs may lose more or fewer",
             );
         }
-        if figures.contains(&Figure::Reach) && nodes.iter().any(Contender::has_uncounted_values) {
-            table.note("values that reached all: leaves out unanswered values, and refusals under faults or loss");
-        }
-        if nodes
-            .iter()
+        if self
+            .nodes()
             .any(|node| Counts::from_runs(node.runs).completed() > 1)
         {
-            table.note(match medium {
-                Medium::Terminal => {
-                    "operations, messages, bytes and latencies are the mean of the runs"
-                }
-                Medium::Page => {
-                    "operations, messages, bytes and latencies are the mean of the runs; below a figure is its range"
-                }
-            });
+            table.note("operations, messages, bytes and latencies are the mean of the runs; below a figure is its range");
         }
         if figures.contains(&Figure::MessagesPerValue) {
             table.note(
@@ -381,19 +343,13 @@ impl Ranking<'_> {
                 Latency::TimeToReply => "time to reply: from a request to its successful reply",
             });
         }
-        self.note_ranges(table);
-        if self.marks_topology && nodes.iter().any(|node| node.left_topology) {
-            table.note(
-                "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
-            );
-        }
     }
 
     /// Names the contenders whose latency is a range, and says what narrows it.
     fn note_ranges(&self, table: &mut Table) {
-        let inexact = self.contenders.iter().filter(|node| {
-            let max = node.measure(RankingMetric::MaxLatency);
-            let median = node.measure(RankingMetric::MedianLatency);
+        let inexact = self.nodes().filter(|node| {
+            let max = node.entry.measure(RankingMetric::MaxLatency);
+            let median = node.entry.measure(RankingMetric::MedianLatency);
             max.into_iter()
                 .chain(median)
                 .any(|spread| spread.exact().is_none())
@@ -404,14 +360,27 @@ impl Ranking<'_> {
             return;
         }
 
-        let reason = match self.latency {
-            Latency::TimeToAll => {
-                "only the reads show when values arrived; raise --rate, and pass --recovery-frequent"
-            }
-            Latency::TimeToReply => "requests timed out; raise --rpc-timeout",
+        const ONLY_READS: &str = "only the reads show when values arrived";
+        let is_frequent = inexact[0].test.spec.recovery().kind == RecoveryKind::Frequent;
+        let (reason, advice) = match self.latency {
+            Latency::TimeToAll if is_frequent => (ONLY_READS, "raise --rate"),
+            Latency::TimeToAll => (ONLY_READS, "raise --rate, and pass --recovery-frequent"),
+            Latency::TimeToReply => ("requests timed out", "raise --rpc-timeout"),
         };
-        let names = self.names(&inexact, MAX_NAMED);
-        table.note(&format!("no exact latencies for {names}, because {reason}"));
+        let mut note = format!(
+            "no exact latencies for {}, because {reason}",
+            self.names(&inexact, MAX_NAMED)
+        );
+
+        // The conclusion has the advice if a contender lacks a verdict.
+        if self
+            .networks
+            .iter()
+            .all(|network| network.decision.undecided.is_empty())
+        {
+            note += &format!("; {advice}");
+        }
+        table.note(&note);
     }
 }
 
@@ -426,7 +395,7 @@ fn wrap_title(title: &str, width: usize) -> String {
 }
 
 /// Returns the metric of each limit of `test`.
-fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
+pub(super) fn limited_metrics(test: &TestCase) -> Vec<TrackedMetric> {
     let mut metrics = tracked_metrics(&test.spec);
     metrics.retain(|metric| metric.limit.is_some());
     metrics
@@ -454,19 +423,8 @@ fn format_operations(count: f64) -> String {
 fn format_reach(node: &Contender) -> Option<Cell> {
     // Show no share for a contender that failed. The share leaves out crashed nodes, so it would
     // look too good.
-    if node.outcome == ContenderOutcome::Failed {
+    if node.entry.outcome == Outcome::Failed {
         return None;
-    }
-    // The runs of the comparison do not show what a fresh seed has lost.
-    if let Some(run) = node
-        .confirmation
-        .as_ref()
-        .and_then(Confirmation::failed_fresh_run)
-        && let Some(reach) = RunFigures::of_run(run)?.reach(node.test.spec.workload())
-        && let Some(share) = reach.estimate().filter(|&share| share < 1.0)
-    {
-        let text = format!("{} (seed {})", percent(share), run.seed);
-        return Some(Cell::marked(text, Mark::Missed));
     }
     let Spread { mean, min, max } = node.reach()?;
     Some(with_range(percent(mean.as_f64()), [min, max].map(percent)))
@@ -485,18 +443,37 @@ fn use_case(node: &Contender) -> &'static str {
     use_case.unwrap_or_default()
 }
 
-fn tolerance(node: &Contender) -> Cell {
-    match Tolerance::from_test(node.test) {
-        _ if node.outcome == ContenderOutcome::Failed => Cell::marked("FAILED", Mark::Failed),
-        _ if !node.meets_limits => Cell::marked("missed limit", Mark::Missed),
-        Tolerance::Probabilistic => "may miss nodes".into(),
-        _ if node.outcome == ContenderOutcome::LostValues => {
-            Cell::marked("lost values", Mark::Missed)
+/// Returns the cell of a `standing`. If a confirmation has decided it, its remark says where.
+fn result(node: &Contender, standing: Standing) -> Cell {
+    let mark = match standing {
+        Standing::Winner | Standing::Unbeaten => Mark::Winner,
+        Standing::Failed => Mark::Failed,
+        Standing::NoVerdict | Standing::Skipped => Mark::Undecided,
+        _ if standing.is_ruled_out() => Mark::Missed,
+        _ => Mark::Plain,
+    };
+    Cell {
+        remark: node
+            .confirmation
+            .as_ref()
+            .and_then(Confirmation::describe_place),
+        ..Cell::marked(standing.name(), mark)
+    }
+}
+
+/// Returns the faults that a strategy tolerates, or else how it has fallen short of that promise.
+fn tolerance(node: &Contender, standing: Standing) -> Cell {
+    match node.entry.tolerance {
+        Tolerance::Probabilistic
+            if standing <= Standing::CostsMore || standing == Standing::LostValues =>
+        {
+            "may miss nodes".into()
         }
+        _ if standing > Standing::CostsMore => result(node, standing),
         Tolerance::Unknown => "?".into(),
         Tolerance::LossAndKills => "loss and kills".into(),
         Tolerance::Kills => "kills".into(),
         Tolerance::Loss => "loss".into(),
-        Tolerance::FaultFree => "no faults".into(),
+        Tolerance::FaultFree | Tolerance::Probabilistic => "no faults".into(),
     }
 }

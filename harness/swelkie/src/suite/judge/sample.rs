@@ -130,10 +130,18 @@ impl Sample {
         })
     }
 
+    /// Returns the share of the operations of all runs that the nodes served.
+    pub(in crate::suite) fn served(&self) -> Proportion {
+        let mut total = Proportion::default();
+        for &run in &self.served {
+            total += run;
+        }
+        total
+    }
+
     /// Returns the mean number of operations that the nodes served in a run.
     pub(in crate::suite) fn served_per_run(&self) -> f64 {
-        let total: u64 = self.served.iter().map(|run| run.successes).sum();
-        total as f64 / self.runs.len().max(1) as f64
+        self.served().successes as f64 / self.runs.len().max(1) as f64
     }
 
     /// Returns `true` if these nodes served clearly less than the `other`, or lost clearly more.
