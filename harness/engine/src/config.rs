@@ -119,8 +119,8 @@ pub struct EngineOptions {
     pub ends_at_violation: bool,
     /// `true` to send most requests to the nodes that did not refuse their last one.
     pub sticky_clients: bool,
-    /// `true` to reproduce Maelstrom's timing, in which the clients take turns, and each recipient
-    /// takes one message at a time.
+    /// `true` to reproduce Maelstrom's timing, in which the nodes start in no order, the clients take
+    /// turns, and each recipient takes one message at a time.
     pub maelstrom_timing: bool,
     /// `true` to empty a node's data directory when it restarts.
     pub wipe: bool,

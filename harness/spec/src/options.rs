@@ -335,8 +335,9 @@ options! {
     /// drop messages
     Fifo("fifo") => fifo: bool = SWITCH;
 
-    /// Reproduce Maelstrom's timing, which lowers the measured latency of broadcasts: the clients take
-    /// turns, and a request waits for the first message that is on its way to the same node
+    /// Reproduce Maelstrom's timing, which lowers the measured latency of broadcasts: the nodes start
+    /// in no order, the clients take turns, and a request waits for the first message that is on its
+    /// way to the same node
     MaelstromTiming("maelstrom-timing") => maelstrom_timing: bool = SWITCH;
 
     /// With --sim, give programs real sockets on this machine instead of simulated ones; no fault

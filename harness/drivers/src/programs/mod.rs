@@ -80,6 +80,8 @@ pub struct ProgramSettings {
     pub inherited_variables: Vec<(OsString, OsString)>,
     /// `true` to preempt the threads of traced programs at random points, in order to find races.
     pub explore: bool,
+    /// `true` to start traced programs in order, a little apart, because the engine starts all at once.
+    pub staggers_starts: bool,
     /// `true` to give traced programs real sockets instead of simulated ones.
     pub host_network: bool,
     /// `true` to log the intercepted system calls of traced programs to `nodes/<name>.calls.log`.
@@ -121,6 +123,7 @@ impl ProgramSettings {
             trace: None,
             inherited_variables: Vec::new(),
             explore: false,
+            staggers_starts: true,
             host_network: false,
             log_syscalls: false,
             debugged: None,

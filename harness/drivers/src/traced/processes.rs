@@ -208,7 +208,7 @@ impl Driver<'_> {
     fn stagger_start(&mut self, process_id: ProcessId, tracer_index: usize) {
         let node = &self.nodes[process_id];
         let seed = node_seed(self.settings.seed, &node.files.name, node.incarnation);
-        let start_ns = self.now.0 + start_delay_nanos(process_id, seed);
+        let start_ns = self.now.0 + start_delay_nanos(self.settings, process_id, seed);
         self.tracer.postpone_start(tracer_index, start_ns);
     }
 
@@ -298,7 +298,7 @@ impl Driver<'_> {
             stdin,
             stdout,
             stderr,
-            start_ns: self.now.0 + start_delay_nanos(id.process, seed),
+            start_ns: self.now.0 + start_delay_nanos(self.settings, id.process, seed),
             start_date_ns: start_date(self.settings).as_nanos() as u64,
             random: random_source(seed, "system"),
             explore: self
@@ -469,9 +469,14 @@ impl Driver<'_> {
 
 /// Returns the time that a process waits before it starts, so that no two processes get the same
 /// result from their first read of the clock.
-fn start_delay_nanos(process_id: ProcessId, seed: Seed) -> u64 {
+fn start_delay_nanos(settings: &ProgramSettings, process_id: ProcessId, seed: Seed) -> u64 {
     let jitter = seed.fork("start").next_u64() % (START_INTERVAL_NANOS / 2);
-    process_id.0 as u64 * START_INTERVAL_NANOS + jitter
+    let position = if settings.staggers_starts {
+        process_id.0
+    } else {
+        0
+    };
+    position as u64 * START_INTERVAL_NANOS + jitter
 }
 
 /// Returns the wall-clock time at the start of the run, as the time since 1970.

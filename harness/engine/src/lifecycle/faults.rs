@@ -147,19 +147,25 @@ impl Fleet {
         self.restart_if_released(ProcessId::of_node(node), cx);
     }
 
-    /// Starts a process that is down, unless something holds it down.
-    pub(super) fn restart_if_released(&mut self, process: ProcessId, cx: &mut Context) {
+    /// Returns `true` if something keeps `process` from starting.
+    pub(super) fn is_held(&self, process: ProcessId) -> bool {
         let state = &self.processes[process];
         let node = state.kind.node();
         let is_suspended = node.is_some_and(|node| self.nodes[node].is_suspended);
-        if state.kills > 0 || state.stays_down || is_suspended || self.is_withheld(process) {
+        state.kills > 0 || state.stays_down || is_suspended || self.is_withheld(process)
+    }
+
+    /// Starts a process that is down, unless something holds it down.
+    pub(super) fn restart_if_released(&mut self, process: ProcessId, cx: &mut Context) {
+        if self.is_held(process) {
             return;
         }
 
+        let state = &self.processes[process];
         if state.status == Status::Down && state.deadline.is_none() {
             self.set_status(process, Status::Waiting);
             self.spawn_queued(cx);
-        } else if let Some(node) = node {
+        } else if let Some(node) = state.kind.node() {
             // The node restarts when its exit is reported.
             self.kill_if_stopping(node, cx);
         }

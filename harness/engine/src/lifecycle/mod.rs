@@ -29,10 +29,12 @@ mod state;
 mod stdio;
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
+use rand::RngExt as _;
 use swelkie_network::Role;
-use swelkie_protocol::Time;
+use swelkie_protocol::{Seed, Time};
 
 use crate::config::{Config, NodeConfig};
 use crate::context::Context;
@@ -51,6 +53,10 @@ pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
 pub(crate) use startup::ControlReply;
 pub(crate) use state::QueuedMessage;
+
+/// The delays after which the processes first start under Maelstrom's timing. Maelstrom starts its
+/// nodes in no order, over 80 to 350 ms, so the timers of neighbors do not tick together.
+const START_DELAYS: Range<Duration> = Duration::ZERO..Duration::from_millis(150);
 
 /// What to do with a message that has arrived at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +104,8 @@ pub(crate) struct Fleet {
     /// The latest time at which a process was found to be still starting after its timeout, while
     /// others were waiting to be spawned.
     last_spawn_backlog: Time,
+    /// The seed of the [`START_DELAYS`], if the run has them.
+    start_seed: Option<Seed>,
     has_started: bool,
     /// `true` until all processes have been up.
     is_first_startup: bool,
@@ -152,6 +160,7 @@ impl Fleet {
             starting: 0,
             spawn_limit: config.options.spawn_limit.max(1),
             last_spawn_backlog: Time::ZERO,
+            start_seed: config.options.maelstrom_timing.then_some(config.seed),
             has_started: false,
             is_first_startup: true,
             fatal_failure: None,
@@ -177,10 +186,23 @@ impl Fleet {
     }
 
     /// Queues every process that starts with the run.
-    pub(crate) fn start(&mut self, cx: &mut Context) {
+    pub(crate) fn start(&mut self, now: Time, cx: &mut Context) {
         self.has_started = true;
-        for process in ProcessId::all(self.processes.len()) {
-            self.restart_if_released(process, cx);
+        let processes = ProcessId::all(self.processes.len());
+        let Some(seed) = self.start_seed else {
+            for process in processes {
+                self.restart_if_released(process, cx);
+            }
+            return;
+        };
+
+        let mut rng = seed.fork("start-delays");
+        let delays = processes.map(|process| (rng.random_range(START_DELAYS), process));
+        for (delay, process) in BTreeSet::from_iter(delays) {
+            if !self.is_held(process) {
+                self.set_status(process, Status::Waiting);
+                self.set_deadline(process, now + delay);
+            }
         }
     }
 
@@ -205,6 +227,7 @@ impl Fleet {
         while self.fatal_failure.is_none()
             && self.starting < self.spawn_limit
             && let Some(&process) = self.spawn_queue.front()
+            && self.processes[process].deadline.is_none()
         {
             self.set_status(process, Status::Spawning);
 
@@ -306,6 +329,7 @@ impl Fleet {
 
         let state = &self.processes[process];
         match (state.status, state.kind.node()) {
+            (Status::Waiting, _) => self.spawn_queued(cx),
             (Status::Down, _) => self.restart_if_released(process, cx),
             (Status::Up, Some(node)) => self.nodes[node].unstable_since = None,
             (Status::Initialized, _) => self.send_topology(now, process, cx),

@@ -27,7 +27,7 @@ use crate::process::{ProcessId, ProcessKind};
 /// A stage in the life cycle of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
-    /// Queued until the spawn limit allows it to start.
+    /// Queued until its deadline, if it has one, and until the spawn limit allows it to start.
     Waiting,
     /// The driver is starting the process.
     Spawning,

@@ -52,8 +52,8 @@ pub enum ChangedInput {
     User(u32),
     /// The stored run had this version of Swelkie.
     Swelkie(String),
-    /// The stored run had Maelstrom's timing, from a Swelkie whose clients took other turns.
-    ClientTurns,
+    /// The stored run had Maelstrom's timing, from a Swelkie that reproduced less of it.
+    MaelstromTiming,
     /// The stored run had a limit, from a Swelkie in which such a limit chose other times for reads.
     RecoveryReads,
 }
@@ -89,8 +89,8 @@ impl fmt::Display for ChangedInput {
             Self::Kernel(release) => write!(f, "the stored run had Linux {release}"),
             Self::User(id) => write!(f, "the stored run had another user (ID {id})"),
             Self::Swelkie(version) => write!(f, "the stored run had Swelkie {version}"),
-            Self::ClientTurns => f.write_str(
-                "an earlier Swelkie made the stored run, and its clients took other turns under \
+            Self::MaelstromTiming => f.write_str(
+                "an earlier Swelkie made the stored run, and started the nodes at other times under \
                  --maelstrom-timing",
             ),
             Self::RecoveryReads => f.write_str(
@@ -129,13 +129,10 @@ pub fn changed_inputs(stored: &RunInfo, replayed: &RunInfo) -> Vec<ChangedInput>
 #[must_use]
 pub fn changed_rules(stored: &Report) -> Vec<ChangedInput> {
     let mut changes = Vec::new();
-    if stored.metrics_version > 0 {
-        return changes;
+    if stored.metrics_version < 3 && stored.spec.maelstrom_timing == Some(true) {
+        changes.push(ChangedInput::MaelstromTiming);
     }
-    if stored.spec.maelstrom_timing == Some(true) {
-        changes.push(ChangedInput::ClientTurns);
-    }
-    if stored.spec.recovery().kind == RecoveryKind::Frequent {
+    if stored.metrics_version == 0 && stored.spec.recovery().kind == RecoveryKind::Frequent {
         changes.push(ChangedInput::RecoveryReads);
     }
     changes

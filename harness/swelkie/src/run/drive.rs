@@ -182,6 +182,7 @@ fn program_settings(
         temporary: spec.no_store(),
         inherited_variables: resolved.harness.environment.to_pairs(),
         explore: spec.explore(),
+        staggers_starts: spec.maelstrom_timing != Some(true),
         host_network: spec.host_network(),
         log_syscalls: resolved.harness.log_syscalls,
         debugged: resolved.debugged.clone(),

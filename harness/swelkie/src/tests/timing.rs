@@ -24,8 +24,8 @@ impl Node for Echo {
     }
 }
 
-/// Returns the first ten operations of an echo test.
-fn first_operations(maelstrom_timing: bool) -> Vec<Operation> {
+/// Returns the operations of an echo test, and the order in which its nodes were started.
+fn run_echo(maelstrom_timing: bool) -> (Vec<Operation>, Vec<usize>) {
     let keys = "workload = 'echo'\nbuiltin = 'echo'\nsim = true\nno-store = true\nseed = 1\n\
                 node-count = 5\ntime-limit = 5";
     let mut spec: RunSpec = toml::from_str(keys).unwrap();
@@ -34,7 +34,11 @@ fn first_operations(maelstrom_timing: bool) -> Vec<Operation> {
     let config = Plan::new(&spec).unwrap().config;
     let names = config.node_names();
     let mut engine = Engine::new(config);
-    let mut make_node = |_| -> Box<dyn Node> { Box::new(Echo) };
+    let mut started = Vec::new();
+    let mut make_node = |node| -> Box<dyn Node> {
+        started.push(node);
+        Box::new(Echo)
+    };
     Simulation::new(
         &mut engine,
         &mut make_node,
@@ -43,17 +47,25 @@ fn first_operations(maelstrom_timing: bool) -> Vec<Operation> {
         Limits::default(),
     )
     .run(&mut |_, _| {});
-    engine.into_outcome().history.operations[..10].to_vec()
+    (engine.into_outcome().history.operations, started)
 }
 
 #[test]
 fn clients_take_turns_and_the_first_also_gets_that_of_the_nemesis() {
     for maelstrom_timing in [false, true] {
-        let operations = first_operations(maelstrom_timing);
-        let nodes: Vec<usize> = operations.iter().map(|each| each.node).collect();
+        let (operations, _) = run_echo(maelstrom_timing);
+        let nodes: Vec<usize> = operations[..10].iter().map(|each| each.node).collect();
         let in_turn = nodes == [0, 1, 2, 3, 4, 0, 0, 1, 2, 3];
         assert_eq!(in_turn, maelstrom_timing, "{nodes:?}");
     }
+}
+
+#[test]
+fn nodes_start_in_no_order() {
+    assert_eq!(run_echo(false).1, [0, 1, 2, 3, 4]);
+
+    let (_, started) = run_echo(true);
+    assert!(started.len() == 5 && !started.is_sorted(), "{started:?}");
 }
 
 #[test]
