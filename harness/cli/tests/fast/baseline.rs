@@ -689,6 +689,25 @@ fn stable_latency_is_shown_on_request_and_is_never_better() {
 }
 
 #[test]
+fn reads_that_are_too_rare_meet_no_limit_on_the_baseline() {
+    let project = Project::new();
+    let test = "test -w broadcast --sim --seed 1 --test-count 3 --node-count 3 --time-limit 10 \
+                --rate 2 --no-messages --builtin";
+    project.save(&format!("{test} hub:down=10ms"));
+
+    let gate = format!(
+        "{test} hub:down=30ms --baseline base.json \
+         --assert 'broadcast.propagation.time-to-all.median <= baseline"
+    );
+    assert_says(
+        &project.run(2, &format!("{gate} + 10%'")),
+        "the reads were too rare to time the values",
+    );
+    // This limit holds even if the baseline took no time at all.
+    project.run(0, &format!("{gate} + 10s'"));
+}
+
+#[test]
 fn time_to_all_nodes_can_be_limited_after_the_baseline_was_saved() {
     let project = Project::with_baseline();
     let line = "suite ci.toml --baseline base.json \

@@ -148,6 +148,10 @@ fn obstacle(outcome: LimitOutcome) -> Option<(&'static str, &'static str)> {
             "only one end of a range meets it",
             " A higher --rate, also in the baseline, narrows the range.",
         ),
+        LimitOutcome::Blind => (
+            "the reads were too rare to time the values",
+            " Raise --rate, also in the baseline.",
+        ),
         LimitOutcome::Mismatched => (
             "values could be followed on only one side",
             " For some seed, the time is exact only in the baseline, or only now.",

@@ -271,6 +271,7 @@ fn relative_scores(changes: &TestChanges) -> impl Iterator<Item = Score> {
             LimitOutcome::Missed => Some(Shortfall::NotMet),
             LimitOutcome::Unchecked => Some(Shortfall::NotMeasured),
             LimitOutcome::Undecided
+            | LimitOutcome::Blind
             | LimitOutcome::Mismatched
             | LimitOutcome::NotInBaseline
             | LimitOutcome::ServesLess => Some(Shortfall::Undecided),

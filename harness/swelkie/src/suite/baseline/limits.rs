@@ -112,6 +112,10 @@ pub(super) fn check(
     let is_cost_or_time = describe(name).source != Source::Other;
     let is_mismatched =
         new.is_measured_differently(old, name) && !margin.is_certainly_missed(baseline, current);
+    let is_blind = describe(name).source == Source::Arrivals
+        && starts_at_zero(old, name)
+        && starts_at_zero(new, name)
+        && margin.judge(Metric::Duration(0), current) != Validity::Valid;
     check.outcome = match margin.judge(baseline, current) {
         _ if new.is_sound && is_mismatched => LimitOutcome::Mismatched,
         Validity::Invalid => LimitOutcome::Missed,
@@ -120,6 +124,7 @@ pub(super) fn check(
         _ if is_cost_or_time && (new.refuses_more(old) || new.serves_less(old)) => {
             LimitOutcome::ServesLess
         }
+        _ if is_blind => LimitOutcome::Blind,
         Validity::Unknown => LimitOutcome::Undecided,
         Validity::Valid => {
             check.outcome = LimitOutcome::Met;
@@ -138,4 +143,17 @@ pub(super) fn check(
     check.worst_seed = worst.map(|(_, run)| run.seed);
     check.could_be_chance = check.outcome == LimitOutcome::Missed && !first_is_lower(&pairs);
     check
+}
+
+/// Returns `true` if the time `name` is a range that starts at 0 in at least half the runs of `sample`. The mean
+/// would not tell, because one lucky read in one run lifts it above 0.
+fn starts_at_zero(sample: &Sample, name: &str) -> bool {
+    let times = sample
+        .runs
+        .iter()
+        .filter_map(|run| run.figures.get(name)?.range());
+    2 * times
+        .filter(|time| time.at_least == 0 && !time.is_exact())
+        .count()
+        >= sample.runs.len()
 }
