@@ -97,6 +97,10 @@ pub struct Report {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub route_doubt: Option<RouteDoubt>,
+    /// The reasons why the times at which some values arrived are ranges.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[doc(hidden)]
+    pub range_causes: BTreeSet<RangeCause>,
     /// The state of each value on each node, in the workloads that add values to a set.
     #[serde(default, skip_serializing_if = "Whereabouts::is_empty")]
     #[doc(hidden)]
@@ -191,7 +195,7 @@ pub struct ValueSource {
     /// without them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub corrected: bool,
-    /// `true` if values may have arrived earlier, in a field that no read has shown to deliver them.
+    /// `true` if values may have arrived before their paths say, in a field that may be a digest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub upper_bounds: bool,
 }
@@ -227,6 +231,38 @@ pub enum RouteDoubt {
     /// fall behind with their messages can cause each of them.
     #[error("the reads do not show which of the many messages delivered each value")]
     HeavyTraffic,
+}
+
+/// The reason why the time at which a value arrived at a node is a range.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum RangeCause {
+    /// Only the reads bound the time.
+    #[error("Swelkie could not follow the values through the messages")]
+    Unfollowed,
+    /// Several fields listed the value, and no read shows which of them delivered it.
+    #[error("a message may have listed a value without delivering it")]
+    Digest,
+    /// A read lacked some value well after its delivery.
+    #[error("a node still lacked a value after a message had listed it")]
+    Late,
+    /// The node may not have had the time to store the value.
+    #[error("a node went down just as a value reached it")]
+    Restart,
+    /// The node may have lacked the value while it did not answer.
+    #[error("a node refused a read or let it time out")]
+    UnansweredRead,
+}
+
+impl RangeCause {
+    /// Joins the descriptions of `causes`. Returns `None` if there are none.
+    #[must_use]
+    pub fn describe(causes: &BTreeSet<RangeCause>) -> Option<String> {
+        let texts: Vec<String> = causes.iter().map(RangeCause::to_string).collect();
+        (!texts.is_empty()).then(|| texts.join(", and "))
+    }
 }
 
 /// The times at which gossip last happened, in nanoseconds since the start of the run.
@@ -627,6 +663,7 @@ impl Report {
             causes: Vec::new(),
             propagation: None,
             route_doubt: None,
+            range_causes: BTreeSet::new(),
             values: Whereabouts::default(),
             assertions: Vec::new(),
             violations: Vec::new(),

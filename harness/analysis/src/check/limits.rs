@@ -10,6 +10,7 @@ use swelkie_checkers::{Anomaly, History, Metric, StaleRead, TimeRange, Validity,
 use swelkie_engine::{FinishedRun, RecoveryKind};
 use swelkie_protocol::text::short;
 use swelkie_store::MESSAGES_PER_OPERATION;
+use swelkie_store::report::RangeCause;
 
 use super::times::{TimeToAll, Times};
 use super::{JournalAnalysis, Requirements, circumstances};
@@ -38,6 +39,12 @@ pub(super) fn check(
     };
     anomaly.scope.period = circumstances::until(run, run.milestones.end);
     if validity == Validity::Unknown {
+        if assertion.metric().source == Source::Arrivals
+            && found.metrics.get(assertion.name()).is_some()
+            && let Some(causes) = RangeCause::describe(&times.range_causes)
+        {
+            let _ = write!(anomaly.text, ", because {causes}");
+        }
         for advice in advise(run, requirements, assertion, found, times) {
             let _ = write!(anomaly.text, "\nhelp: {advice}");
         }

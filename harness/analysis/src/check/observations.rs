@@ -3,6 +3,7 @@
 //! This is the first stage of [`check_run`](super::check_run). It does not decide whether the nodes
 //! are to blame for an anomaly, which is left to the later stages.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use swelkie_checkers::excuses::Circumstance;
@@ -14,6 +15,7 @@ use swelkie_checkers::{
 };
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_protocol::Time;
+use swelkie_store::report::RangeCause;
 
 use super::nodes::exits;
 use super::progress::refusals;
@@ -52,6 +54,8 @@ pub(super) struct Observations {
     pub journal: JournalAnalysis,
     /// See [`CheckResult::catch_ups`](super::CheckResult::catch_ups).
     pub catch_ups: Vec<(usize, TimeRange)>,
+    /// See [`CheckResult::range_causes`](super::CheckResult::range_causes).
+    pub range_causes: BTreeSet<RangeCause>,
 }
 
 impl Observations {
@@ -157,6 +161,7 @@ impl Observations {
             of_workload,
             journal,
             catch_ups: times.catch_ups,
+            range_causes: times.range_causes,
         }
     }
 }

@@ -1,12 +1,13 @@
 //! The first delivery of each value to each node, and the metrics of the paths that lead there.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
 use swelkie_checkers::set::{Presence, Whereabouts};
 use swelkie_checkers::{Metric, Metrics, Nanos, ValueId};
 use swelkie_store::report::RouteDoubt;
 
+use super::deliveries::{Deliveries, Evidence, Mention, Window};
 use super::endpoints::Endpoints;
 use super::reads::Appearances;
 use super::values::AddedValues;
@@ -34,6 +35,8 @@ pub(super) struct Delivery {
     pub dest: u32,
     pub sent: Nanos,
     pub delivered: Nanos,
+    /// The time at which the recipient was last initialized, or 0 if it has never restarted.
+    pub started: Nanos,
 }
 
 /// Counts of messages between nodes and services, by usefulness.
@@ -59,8 +62,10 @@ pub(super) struct Arrivals {
     /// For each value, the deliveries from nodes and services to a node that already had it. Empty
     /// if the journal is incomplete.
     redundant: Vec<u32>,
-    /// The first delivery to each incarnation of a node, for the cells that do not show that alone.
-    by_incarnation: FxHashMap<usize, Vec<Nanos>>,
+    deliveries: Deliveries,
+    /// `true` if a field may be a digest. The times then come from [`Arrivals::record_mention`], and
+    /// the matrix only describes the paths.
+    pub is_in_doubt: bool,
     pub reads: Appearances,
     /// For each endpoint, the times at which its latest read request was sent and delivered.
     latest_reads: Vec<Option<(Nanos, Nanos)>>,
@@ -79,7 +84,8 @@ impl Arrivals {
             cells: vec![0; cells],
             in_flight_micros: vec![0; cells],
             redundant: vec![0; values],
-            by_incarnation: FxHashMap::default(),
+            deliveries: Deliveries::default(),
+            is_in_doubt: false,
             reads,
             latest_reads: vec![None; endpoints.names.len()],
             on_demand: 0,
@@ -96,33 +102,45 @@ impl Arrivals {
         self.latest_reads[node as usize] = Some((sent, delivered));
     }
 
-    /// Records the delivery of a value to an incarnation that `started` at that time. Returns `true`
-    /// if the value is new to the recipient.
-    pub(super) fn record(&mut self, delivery: &Delivery, value: ValueId, started: Nanos) -> bool {
+    /// Records that a message has listed a value, and may have delivered it.
+    pub(super) fn record_mention(&mut self, mention: &Mention) {
+        let read = self.reads.get(mention.value, mention.node as usize);
+        self.deliveries
+            .record(mention, read.map(|read| read.returned));
+    }
+
+    /// Records the delivery of a value. Returns `true` if the value is new to the recipient.
+    pub(super) fn record(&mut self, delivery: &Delivery, value: ValueId) -> bool {
         let dest = delivery.dest as usize;
         let cell = self.cell(value, dest);
         let read = self.reads.get(value, dest);
-        if let Some(earlier) = self.first_arrival(value, dest) {
-            let brings_it_back = read.is_some_and(|read| {
-                // A read that has merely overtaken the earlier delivery does not show a loss.
-                let tolerance = if earlier < started {
-                    0
-                } else {
-                    MAX_HANDLING_TIME
-                };
-                earlier + tolerance < read.lacked
-                    && (read.lacked..=read.returned).contains(&delivery.delivered)
-            });
-            if earlier < started || brings_it_back {
-                let times = self
-                    .by_incarnation
-                    .entry(cell)
-                    .or_insert_with(|| vec![earlier]);
-                if times.last().is_some_and(|&last| last < started) {
-                    times.push(delivery.delivered);
-                }
-            }
+        let earlier = self.first_arrival(value, dest);
+        let brings_it_back = earlier.zip(read).is_some_and(|(earlier, read)| {
+            // A read that has merely overtaken the earlier delivery does not show a loss.
+            let tolerance = if earlier <= delivery.started {
+                0
+            } else {
+                MAX_HANDLING_TIME
+            };
+            earlier + tolerance < read.lacked
+                && (read.lacked..=read.returned).contains(&delivery.delivered)
+        });
 
+        // A cell has room for one time, which is not enough after a restart or a loss.
+        if !self.is_in_doubt && (delivery.started > 0 || brings_it_back) {
+            if let Some(earlier) = earlier {
+                self.deliveries.keep(value, delivery.dest, earlier);
+            }
+            self.record_mention(&Mention {
+                value,
+                evidence: Evidence::Proven,
+                node: delivery.dest,
+                time: delivery.delivered,
+                started: delivery.started,
+            });
+        }
+
+        if earlier.is_some() {
             if !brings_it_back {
                 let is_between_nodes = delivery.src.is_some() && dest < self.nodes;
                 self.redundant[value as usize] += u32::from(is_between_nodes);
@@ -153,6 +171,7 @@ impl Arrivals {
     pub(super) fn audit(&self, added: &AddedValues) -> Option<RouteDoubt> {
         let mut total = 0.0;
         let mut delayed = 0.0;
+        let mut needs_suspects = false;
         for value in 0..added.id_bound() as ValueId {
             for node in 0..self.nodes {
                 let (Some(add), Some(read)) = (added.add_times(value), self.reads.get(value, node))
@@ -162,10 +181,16 @@ impl Arrivals {
                 match self.first_arrival(value, node) {
                     // The node has invented the value, which says nothing about its messages.
                     _ if read.returned < add.invoked => continue,
-                    None => return Some(RouteDoubt::Unreadable),
-                    Some(time) if time > read.returned => return Some(RouteDoubt::Unreadable),
                     Some(time) if time < read.lacked => delayed += 1.0,
-                    Some(_) => {}
+                    Some(time) if time <= read.returned => {}
+                    _ if self
+                        .windows(value, node)
+                        .iter()
+                        .any(|each| each.first <= read.returned) =>
+                    {
+                        needs_suspects = true;
+                    }
+                    _ => return Some(RouteDoubt::Unreadable),
                 }
                 total += 1.0;
             }
@@ -176,7 +201,7 @@ impl Arrivals {
         } else if delayed > MAX_DELAYED_SHARE * total {
             Some(RouteDoubt::Delayed)
         } else {
-            None
+            needs_suspects.then_some(RouteDoubt::TooFewReads)
         }
     }
 
@@ -190,12 +215,11 @@ impl Arrivals {
         (self.cells[self.cell(value, endpoint)] >> HOP_BITS).checked_sub(1)
     }
 
-    /// See [`Propagation::delivery`](super::Propagation::delivery).
-    pub(super) fn delivery(&self, value: ValueId, node: usize, since: Nanos) -> Option<Nanos> {
-        let is_later = |&time: &Nanos| since == 0 || time > since;
-        match self.by_incarnation.get(&self.cell(value, node)) {
-            Some(times) => times.iter().copied().find(is_later),
-            None => self.first_arrival(value, node).filter(is_later),
+    /// See [`Propagation::windows`](super::Propagation::windows).
+    pub(super) fn windows(&self, value: ValueId, node: usize) -> Cow<'_, [Window]> {
+        match self.deliveries.get(value, node) {
+            Some(windows) => windows.into(),
+            None => Vec::from_iter(self.first_arrival(value, node).map(Window::exact)).into(),
         }
     }
 

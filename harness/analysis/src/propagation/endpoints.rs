@@ -56,6 +56,14 @@ impl Endpoints {
         }
     }
 
+    /// Returns the time at which `endpoint` was last initialized, or 0 if it has never restarted.
+    pub(super) fn last_restart(&self, endpoint: u32) -> Nanos {
+        match self.incarnations[endpoint as usize][..] {
+            [_, .., latest] => latest,
+            _ => 0,
+        }
+    }
+
     /// Returns the index of a node or service, or `None` for clients and unknown names.
     pub(super) fn index_of(&self, name: &str) -> Option<u32> {
         self.index.get(name).copied()

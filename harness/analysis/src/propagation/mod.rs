@@ -17,12 +17,13 @@
 //! The checker decides which nodes have a value, and the reads overrule the messages. If a node lost
 //! a value and got it again, the metrics count the later delivery, and a [`Path`] shows one for each
 //! incarnation. If the reads do not fit the messages, the result has a [`RouteDoubt`], and neither
-//! metrics nor paths.
+//! hops nor paths. It still has the [`Window`]s of the deliveries, unless values also travel unseen.
 
 mod archive;
 mod arrivals;
 mod bodies;
 mod breakdown;
+mod deliveries;
 mod endpoints;
 mod inference;
 mod manifest;
@@ -34,6 +35,7 @@ mod tests;
 mod trace;
 mod values;
 
+use std::borrow::Cow;
 use std::io::{self, BufRead};
 
 use swelkie_checkers::set::{Presence, Whereabouts};
@@ -43,6 +45,7 @@ use swelkie_store::report::{RouteDoubt, ValueSource};
 
 pub(crate) use arrivals::MAX_HANDLING_TIME;
 use arrivals::{Arrivals, MessageCounts};
+pub(crate) use deliveries::Window;
 use endpoints::Endpoints;
 pub(crate) use endpoints::Links;
 use trace::Traces;
@@ -194,26 +197,19 @@ impl Propagation {
         }
     }
 
-    /// Returns `true` if [`Propagation::delivery`] is available.
+    /// Returns `true` if [`Propagation::windows`] is available.
     pub(crate) fn has_deliveries(&self) -> bool {
         !self.arrivals.is_empty()
     }
 
     /// Returns `true` if no message can have brought a value to a node unnoticed.
     pub(crate) fn has_all_deliveries(&self) -> bool {
-        self.arrivals.has_redundant_deliveries() && !self.may_have_digests()
+        self.arrivals.has_redundant_deliveries()
     }
 
-    /// Returns `true` if a value may have arrived before its delivery, in a field that was not
-    /// followed because it may be a digest.
-    pub(crate) fn may_have_digests(&self) -> bool {
-        self.source.upper_bounds
-    }
-
-    /// Returns the first delivery of `value` to `node` after the node went down at `since`, or the
-    /// first of all if `since` is 0.
-    pub(crate) fn delivery(&self, value: ValueId, node: usize, since: Nanos) -> Option<Nanos> {
-        self.arrivals.delivery(value, node, since)
+    /// Returns a window for each process of `node` to which a message may have delivered `value`.
+    pub(crate) fn windows(&self, value: ValueId, node: usize) -> Cow<'_, [Window]> {
+        self.arrivals.windows(value, node)
     }
 
     /// Returns `true` unless [`Path::losses`] was truncated because there were too many drops.

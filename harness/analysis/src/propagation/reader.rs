@@ -12,6 +12,7 @@ use swelkie_store::report::{RouteDoubt, ValueSource};
 
 use super::arrivals::{Arrivals, Delivery, MAX_CELLS, MessageCounts};
 use super::bodies::{self, RequestKind};
+use super::deliveries::{Evidence, Mention};
 use super::endpoints::Endpoints;
 use super::inference::{self, Carriers, MessageType};
 use super::manifest::Manifest;
@@ -37,7 +38,12 @@ enum PendingMessage {
     Read { dest: u32, sent: Nanos },
     /// A message that contains values.
     Values(ValueMessage),
+    /// A message that is on no path, but may deliver values all the same.
+    Mentions { dest: u32, mentions: Mentions },
 }
+
+/// The values that a message lists, if any field of the run may be a digest.
+type Mentions = Box<[(ValueId, Evidence)]>;
 
 struct ValueMessage {
     /// The sending endpoint, or `None` for a client.
@@ -48,6 +54,7 @@ struct ValueMessage {
     /// `true` once a copy of the message has been dropped.
     was_dropped: bool,
     values: Box<[ValueId]>,
+    mentions: Mentions,
     /// One [`Leg`] for each traced value in the message.
     legs: Vec<Leg>,
 }
@@ -89,21 +96,23 @@ pub(super) fn read<'a>(
         .carriers
         .as_ref()
         .is_some_and(|each| each.is_undecided);
-    Ok(match (doubt, is_undecided) {
-        (None, false) => reader.finish(),
-        // The deliveries do not show how the values spread, but no node had a value any earlier.
-        (Some(RouteDoubt::Delayed), false) => {
-            let Propagation {
-                source, arrivals, ..
-            } = reader.finish();
-            Propagation {
-                source,
-                arrivals,
-                ..doubted(query, RouteDoubt::Delayed)
+    Ok(
+        match doubt.or(is_undecided.then_some(RouteDoubt::TooFewReads)) {
+            None => reader.finish(),
+            // The messages do not show which way the values took, but they still bound the times.
+            Some(doubt @ (RouteDoubt::Delayed | RouteDoubt::TooFewReads)) => {
+                let Propagation {
+                    source, arrivals, ..
+                } = reader.finish();
+                Propagation {
+                    source,
+                    arrivals,
+                    ..doubted(query, doubt)
+                }
             }
-        }
-        (doubt, _) => doubted(query, doubt.unwrap_or(RouteDoubt::TooFewReads)),
-    })
+            Some(doubt) => doubted(query, doubt),
+        },
+    )
 }
 
 /// Returns an empty result, with a warning that describes `doubt`.
@@ -122,7 +131,7 @@ fn read_journal<'a>(
 ) -> io::Result<()> {
     // Unless the nodes are built in, a first pass must find the message fields that contain values.
     if !query.builtin {
-        reader.carriers = Some(match query.source {
+        let carriers = match query.source {
             Some(source) => Carriers::restore(source, &reader.endpoints),
             None => inference::infer_carriers(
                 open()?,
@@ -130,7 +139,9 @@ fn read_journal<'a>(
                 &reader.endpoints,
                 &reader.arrivals.reads,
             )?,
-        });
+        };
+        reader.arrivals.is_in_doubt = carriers.is_in_doubt();
+        reader.carriers = Some(carriers);
     }
 
     let pass = journal::read(open()?, reader)?;
@@ -263,7 +274,14 @@ impl<'a> PropagationReader<'a> {
             self.record_supply(at.time, src, dest);
         }
 
+        let mentions = if src.is_none() && self.arrivals.is_in_doubt {
+            let values = self.parsed_values.iter();
+            values.map(|&value| (value, Evidence::Proven)).collect()
+        } else {
+            self.peer_mentions()
+        };
         ValueMessage {
+            mentions,
             src,
             dest,
             sent: at.time,
@@ -272,6 +290,25 @@ impl<'a> PropagationReader<'a> {
             was_dropped: false,
             legs: self.traces.on_send(at.time, &self.parsed_values, src, dest),
         }
+    }
+
+    /// Records the `mentions` of a message that `dest` gets at this `time`.
+    fn record_mentions(&mut self, time: Nanos, dest: u32, mentions: &Mentions) {
+        let started = self.endpoints.last_restart(dest);
+        for &(value, evidence) in mentions {
+            self.arrivals.record_mention(&Mention {
+                value,
+                evidence,
+                node: dest,
+                time,
+                started,
+            });
+        }
+    }
+
+    /// Returns the mentions in the last message from a node or service.
+    fn peer_mentions(&self) -> Mentions {
+        self.carriers.iter().flat_map(Carriers::mentions).collect()
     }
 
     /// Records the link of the message that was parsed last, and how long `src` had held its values.
@@ -417,8 +454,10 @@ impl Observer for PropagationReader<'_> {
         let src = self.endpoints.index_of(&message.src);
         if let Some(src) = src {
             self.defects.malformed_bodies += u64::from(!self.parse_peer_message(src, dest, body));
-            if self.is_acknowledgment(dest as usize) {
-                return None;
+            if self.is_acknowledgment(dest as usize) || self.parsed_values.is_empty() {
+                let mentions = self.peer_mentions();
+                return (!mentions.is_empty())
+                    .then_some(PendingMessage::Mentions { dest, mentions });
             }
         } else {
             self.parsed_values.clear();
@@ -468,6 +507,10 @@ impl Observer for PropagationReader<'_> {
     fn on_deliver(&mut self, at: Stamp, message: &mut PendingMessage) {
         let message = match message {
             PendingMessage::Values(message) => message,
+            PendingMessage::Mentions { dest, mentions } => {
+                self.record_mentions(at.time, *dest, mentions);
+                return;
+            }
             PendingMessage::Read { dest, sent } => {
                 self.arrivals.record_read(*dest, *sent, at.time);
                 return;
@@ -483,13 +526,14 @@ impl Observer for PropagationReader<'_> {
             dest: message.dest,
             sent: message.sent,
             delivered: at.time,
+            started: self.endpoints.last_restart(message.dest),
         };
+        self.record_mentions(at.time, message.dest, &message.mentions);
 
         let incarnations = &self.endpoints.incarnations[message.dest as usize];
-        let started = incarnations.last().copied().unwrap_or(0);
         let mut has_new_value = false;
         for &value in &message.values {
-            has_new_value |= self.arrivals.record(&delivery, value, started);
+            has_new_value |= self.arrivals.record(&delivery, value);
         }
         if has_new_value && message.src.is_some() {
             self.message_counts.with_new_values += 1;

@@ -166,7 +166,10 @@ fn time_that_may_be_too_long_fails_no_limit() {
     });
 
     let report = run.report_unchecked();
-    assert!(report.propagation.as_ref().unwrap().upper_bounds);
+    assert_eq!(
+        report.range_causes,
+        [swelkie_store::report::RangeCause::Digest].into()
+    );
     let slowest = report.time_to_all("max").unwrap();
     let within = slowest.at_least.midpoint(slowest.upper());
     let limit = format!("broadcast.propagation.time-to-all.max < {within}ns");

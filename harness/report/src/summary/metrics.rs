@@ -14,7 +14,7 @@ use swelkie_engine::{FaultRecord, Rate};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped, quantity};
 use swelkie_store::MESSAGES_PER_OPERATION;
-use swelkie_store::report::Report;
+use swelkie_store::report::{RangeCause, Report};
 
 use super::safe;
 
@@ -366,6 +366,14 @@ fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
         if let Some(text) = quantiles(metrics, &format!("{name}.{priority}")) {
             facts.push((priority, text));
         }
+    }
+    let mut shown = ["p50", "max"]
+        .into_iter()
+        .filter_map(|quantile| metrics.get(&format!("{name}.{quantile}")));
+    if shown.any(|time| matches!(time, Metric::Range { .. }))
+        && let Some(causes) = RangeCause::describe(&report.range_causes)
+    {
+        facts.push(("not exact", format!("because {causes}")));
     }
     facts.extend(stable_latency(report).map(|text| ("stable after", text)));
 }

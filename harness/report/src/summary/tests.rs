@@ -56,6 +56,7 @@ pub(crate) fn valid() -> Report {
         metrics_version: swelkie_checkers::catalog::METRICS_VERSION,
         still_sending: false,
         route_doubt: None,
+        range_causes: [].into(),
         values: swelkie_checkers::set::Whereabouts::default(),
         last_gossip: swelkie_store::report::LastGossip::default(),
         served_requests: std::collections::BTreeMap::new(),

@@ -241,6 +241,7 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.causes = checked.causes;
     report.propagation = checked.propagation;
     report.route_doubt = checked.route_doubt;
+    report.range_causes = checked.range_causes;
     report.values = checked.verdict.whereabouts;
     report.violations = checked.violations;
     report.warnings = [resolved.warnings.clone(), checked.warnings].concat();

@@ -1,6 +1,6 @@
 //! The figures of a run that a baseline records, and by which two sets of runs are compared.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_checkers::{AnomalyKind, Metric, Metrics, Validity};
 use swelkie_lab::interval::Proportion;
 use swelkie_spec::RunSpec;
-use swelkie_store::report::Report;
+use swelkie_store::report::{RangeCause, Report};
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::baseline::relative_limits;
@@ -49,6 +49,9 @@ pub struct RunFigures {
     /// See [`Report::metrics_version`].
     #[serde(default)]
     metrics_version: u32,
+    /// See [`Report::range_causes`].
+    #[serde(default)]
+    range_causes: BTreeSet<RangeCause>,
     /// See [`Report::still_sending`].
     #[serde(default)]
     pub(super) still_sending: bool,
@@ -76,6 +79,7 @@ impl RunFigures {
             anomalies: summary.anomalies.clone(),
             figures: summary.figures.clone(),
             metrics_version: summary.metrics_version,
+            range_causes: summary.range_causes.clone(),
             still_sending: summary.still_sending,
             is_noisy: summary.faults == FaultActivity::Fired
                 || summary.operations.total < FEW_OPERATIONS,
@@ -92,6 +96,7 @@ impl RunFigures {
             anomalies: count_anomalies(report),
             figures: full_length_metrics(report).cloned().unwrap_or_default(),
             metrics_version: report.metrics_version,
+            range_causes: report.range_causes.clone(),
             still_sending: report.still_sending,
             is_noisy: false,
             refused_values: 0,
@@ -170,7 +175,14 @@ impl RunFigures {
     /// the reads. Returns `None` if the run has no time to all nodes.
     pub(super) fn has_followed_values(&self, workload: &str) -> Option<bool> {
         let name = format!("{workload}.propagation.time-to-all.{MEDIAN}");
-        Some(self.figures.get(&name)?.range()?.is_exact())
+        let is_exact = self.figures.get(&name)?.range()?.is_exact();
+
+        // With these causes, both ends of a range are still the times of messages.
+        let by_messages = BTreeSet::from([RangeCause::Digest, RangeCause::Restart]);
+        Some(
+            is_exact
+                || (!self.range_causes.is_empty() && self.range_causes.is_subset(&by_messages)),
+        )
     }
 
     /// Returns `true` if the nodes did their job, although they may have missed a limit.

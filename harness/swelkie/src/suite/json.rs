@@ -108,6 +108,9 @@ fn run_json(run: &RunResult) -> Value {
         entry["metrics"] = json!(summary.metrics);
         entry["figures"] = json!(summary.figures);
         entry["metrics_version"] = summary.metrics_version.into();
+        if !summary.range_causes.is_empty() {
+            entry["range_causes"] = json!(summary.range_causes);
+        }
         if summary.still_sending {
             entry["still_sending"] = true.into();
         }

@@ -1,6 +1,6 @@
 //! The result of one run of a test.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use swelkie_faults::Origin;
 use swelkie_report::parts::{Link, Mark};
 use swelkie_report::render::REPORT;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::{Report, ViolationReport};
+use swelkie_store::report::{RangeCause, Report, ViolationReport};
 
 use super::TestCase;
 use super::figures::{select_figures, tracked_values};
@@ -164,6 +164,9 @@ pub struct RunSummary {
     /// See [`Report::metrics_version`].
     #[serde(default)]
     pub metrics_version: u32,
+    /// See [`Report::range_causes`].
+    #[serde(default)]
+    pub range_causes: BTreeSet<RangeCause>,
     /// `true` if the messages per operation are only a lower bound. See [`Report::still_sending`].
     pub still_sending: bool,
     /// The number of client operations.
@@ -353,6 +356,7 @@ impl RunSummary {
             metrics: tracked_values(&report, &test.spec),
             figures: select_figures(&report, &test.spec),
             metrics_version: report.metrics_version,
+            range_causes: report.range_causes.clone(),
             still_sending: report.still_sending,
             operations,
             served_requests,

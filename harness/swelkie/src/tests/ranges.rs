@@ -13,6 +13,7 @@ use swelkie_checkers::{Metric, Metrics, Nanos, TimeRange, Validity};
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Message, NodeId, Seed};
 use swelkie_store::archive::{Archive, Completion};
+use swelkie_store::report::RangeCause;
 
 use crate::plan::Plan;
 use crate::{FaultKind, Harness, RunSpec};
@@ -76,16 +77,34 @@ fn number_in_a_limit_does_not_change_the_history() {
     }
 }
 
+/// The way in which [`Honest`] nodes pass values on.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Gossip {
+    /// Lists of all values.
+    Lists,
+    /// The same lists in strings, which cannot be followed.
+    Hidden,
+    /// Lists from n0, and intervals from the other nodes.
+    Mixed,
+    /// Digests, which are answered with the missing values. A node also pushes its clients' values.
+    Digests,
+}
+
 /// The behavior of the [`Honest`] nodes of a run.
 #[derive(Clone, Copy, Debug)]
 struct Design {
+    gossip: Gossip,
     /// `true` if n1 applies gossip 400 ms late.
     is_late: bool,
-    /// `true` if the values cannot be followed through the messages.
-    hides: bool,
     /// `true` if a node keeps only the values of its own clients when it restarts.
     forgets: bool,
+    /// `true` if a node needs [`WRITE`] to store gossip, and is sometimes killed in that time.
+    writes_slowly: bool,
 }
+
+const WRITE: Duration = Duration::from_millis(5);
+const KILLS_BEFORE_WRITES: &str = "[[fault]]\nkind = 'kill'\ntargets = 'n1'\nfor = '1ms'\n\
+    on = { delivered = { type = 'gossip' }, to = 'n1', skip = 9 }";
 
 /// The current design, and what its nodes have recorded.
 struct Diary {
@@ -144,6 +163,9 @@ impl Node for Honest {
             "broadcast" => {
                 self.show(body["message"].as_u64().unwrap(), true, cx);
                 cx.reply(message, &json!({"type": "broadcast_ok"}));
+                if design().gossip == Gossip::Digests {
+                    send_to_all(&json!({"type": "push", "values": [body["message"]]}), cx);
+                }
             }
             "read" => {
                 let (node, now) = (cx.id().to_string(), cx.now().nanos());
@@ -154,14 +176,28 @@ impl Node for Honest {
                 );
             }
             "topology" => cx.reply(message, &json!({"type": "topology_ok"})),
+            "digest" => {
+                let ids = serde_json::from_value(body["ids"].clone()).unwrap();
+                let values = &self.visible - &ids;
+                cx.send(&message.src, &json!({"type": "gossip", "values": values}));
+            }
             _ => {
-                let values: Vec<u64> = match &body["values"] {
+                let mut values: Vec<u64> = match &body["values"] {
                     Value::String(text) => serde_json::from_str(text).unwrap(),
                     list => serde_json::from_value(list.clone()).unwrap(),
                 };
+                if body["type"] == "intervals" {
+                    values = values
+                        .chunks(2)
+                        .flat_map(|ends| ends[0]..=ends[1])
+                        .collect();
+                }
+
                 if design().is_late && cx.id().as_str() == "n1" {
                     let timer = cx.set_timer(Duration::from_millis(400));
                     self.held.push((timer, values));
+                } else if design().writes_slowly {
+                    self.held.push((cx.set_timer(WRITE), values));
                 } else {
                     for value in values {
                         self.show(value, false, cx);
@@ -179,16 +215,27 @@ impl Node for Honest {
             return;
         }
 
-        let mut values = json!(self.visible);
-        if design().hides {
-            values = values.to_string().into();
-        }
-        for peer in cx.members().to_owned() {
-            if peer != *cx.id() {
-                cx.send(&peer, &json!({"type": "gossip", "values": values}));
+        let values = Vec::from_iter(self.visible.iter().copied());
+        let body = match design().gossip {
+            Gossip::Hidden => json!({"type": "gossip", "values": json!(values).to_string()}),
+            Gossip::Digests => json!({"type": "digest", "ids": values}),
+            Gossip::Mixed if cx.id().as_str() != "n0" => {
+                let runs = values.chunk_by(|a, b| a + 1 == *b);
+                let ends = Vec::from_iter(runs.flat_map(|run| [run[0], run[run.len() - 1]]));
+                json!({"type": "intervals", "values": ends})
             }
-        }
+            Gossip::Lists | Gossip::Mixed => json!({"type": "gossip", "values": values}),
+        };
+        send_to_all(&body, cx);
         cx.set_timer(Honest::INTERVAL);
+    }
+}
+
+fn send_to_all(body: &Value, cx: &mut Context) {
+    for peer in cx.members().to_owned() {
+        if peer != *cx.id() {
+            cx.send(&peer, body);
+        }
     }
 }
 
@@ -293,7 +340,12 @@ fn assert_contains(range: TimeRange, truth: Nanos, tolerance: Nanos, context: &s
 }
 
 /// Checks the times that values took to spread.
-fn check_spread(archive: &Archive, truths: &[Truth], is_followed: bool, context: &str) {
+fn check_spread(archive: &Archive, truths: &[Truth], design: Design, context: &str) {
+    let tolerance = if design.writes_slowly {
+        WRITE.as_nanos() as Nanos
+    } else {
+        0
+    };
     let mut slowest: BTreeMap<u64, [Nanos; 2]> = BTreeMap::new();
     let mut to_node = Vec::new();
     for truth in truths {
@@ -310,15 +362,33 @@ fn check_spread(archive: &Archive, truths: &[Truth], is_followed: bool, context:
     let longest = slowest.values().map(|&[_, time]| time).max().unwrap();
     expected.set("stable-latency.max", Metric::Duration(longest));
 
+    let causes = &archive.report.range_causes;
     for (name, truth) in expected.0 {
         let found = archive.report.metrics.get(&format!("broadcast.{name}"));
         let range = found.and_then(Metric::range).unwrap();
         let context = format!("{context}, {name}");
-        assert_contains(range, truth.range().unwrap().at_least, 0, &context);
-        if is_followed && name.starts_with("propagation") {
-            assert!(range.is_exact(), "{context}: {range}");
+        assert_contains(range, truth.range().unwrap().at_least, tolerance, &context);
+        if name.starts_with("propagation") {
+            assert!(range.is_exact() || !causes.is_empty(), "{context}: {range}");
         }
     }
+
+    let mut possible = BTreeSet::new();
+    if archive
+        .report
+        .faults
+        .iter()
+        .any(|fault| fault.scope.action == FaultKind::Kill)
+    {
+        possible.insert(RangeCause::Restart);
+    }
+    match design.gossip {
+        _ if design.is_late || archive.report.spec.no_messages() => return,
+        Gossip::Hidden | Gossip::Mixed => return,
+        Gossip::Digests => _ = possible.insert(RangeCause::Digest),
+        Gossip::Lists => {}
+    }
+    assert!(causes.is_subset(&possible), "{context}: {causes:?}");
 }
 
 /// Checks the time to catch up after each fault.
@@ -349,11 +419,18 @@ fn every_range_contains_the_time_that_the_nodes_have_recorded() {
     let registry = Harness::default().registry.node::<Honest>("honest");
     let harness = Harness::new(registry.unwrap());
 
-    for seed in 0..48 {
+    let mut causes = BTreeSet::new();
+    for seed in 0..84 {
         let design = Design {
-            is_late: seed % 4 == 2,
-            hides: seed % 4 == 3,
-            forgets: seed % 8 >= 4,
+            gossip: match seed % 7 {
+                3 => Gossip::Hidden,
+                4 => Gossip::Mixed,
+                5 => Gossip::Digests,
+                _ => Gossip::Lists,
+            },
+            is_late: seed % 7 == 2,
+            forgets: seed % 2 == 1,
+            writes_slowly: seed % 7 == 6,
         };
         let mut spec = RunSpec {
             builtin: Some("honest".into()),
@@ -366,7 +443,15 @@ fn every_range_contains_the_time_that_the_nodes_have_recorded() {
         if design.is_late {
             spec.rate = Some(swelkie_engine::Rate::PerSecond(60.0));
         }
-        let is_followed = !design.is_late && !design.hides && !spec.no_messages();
+        if design.writes_slowly {
+            spec.nemesis = None;
+            spec.nemesis_interval = None;
+            spec.faults = Some(
+                swelkie_faults::parse("faults", KILLS_BEFORE_WRITES)
+                    .unwrap()
+                    .into(),
+            );
+        }
 
         *DIARY.lock().unwrap() = Some(Diary {
             design,
@@ -379,7 +464,9 @@ fn every_range_contains_the_time_that_the_nodes_have_recorded() {
         let context = format!("seed {seed}, {design:?}");
         assert_eq!(archive.report.validity, Validity::Valid, "{context}");
         let truths = truths(&archive, &diary);
-        check_spread(&archive, &truths, is_followed, &context);
+        check_spread(&archive, &truths, design, &context);
         check_recovery(&archive, &truths, &context);
+        causes.extend(archive.report.range_causes);
     }
+    assert!(causes.len() >= 4, "the designs had only {causes:?}");
 }

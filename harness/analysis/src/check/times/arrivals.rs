@@ -8,8 +8,7 @@
 //!        ├──────────────────────┼──────────────────────┤
 //! ```
 //!
-//! A delivery is only the lower end if the reads show that the nodes apply messages late, or if the
-//! node then refused a read. It is only the upper end if a field may be a digest.
+//! Each [`RangeCause`] makes the first delivery only the lower end of the time.
 //!
 //! A node may forget its values when it goes down. Over the whole run, that changes an arrival only
 //! if a read has shown the loss. A catch-up needs more, so each *incarnation* has its own arrivals too.
@@ -18,15 +17,18 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Nanos, Outcome, TimeRange, ValueId};
 use swelkie_engine::FinishedRun;
 use swelkie_faults::Change;
+use swelkie_store::report::RangeCause;
 
 use super::blame::Blame;
 use crate::propagation::reads::{Read, Sightings, reads_by_node};
-use crate::propagation::{MAX_HANDLING_TIME, Propagation};
+use crate::propagation::{MAX_HANDLING_TIME, Propagation, Window};
 
 /// The arrival of a value at a node.
 pub(super) struct Arrival {
     /// The time from which the node had the value.
     pub time: TimeRange,
+    /// The reason why the time is a range, if it is one.
+    pub cause: RangeCause,
     /// `true` if the node may instead have kept the value from an earlier incarnation.
     pub may_have_kept: bool,
     /// The end of the last read that the node left unanswered before it returned the value, or 0.
@@ -63,6 +65,17 @@ struct Column<'a> {
     incarnations: Vec<Incarnation>,
 }
 
+/// The way in which the reads fit the messages, from best to worst.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    InTime,
+    /// A node still lacked a value well after its delivery.
+    Late,
+    /// A node got a value, or got it back, although no message had brought it. Other values may then
+    /// have come before their messages too.
+    Unseen,
+}
+
 /// The records from which the arrivals of all values at all nodes follow.
 pub(super) struct Table<'a> {
     columns: Vec<Column<'a>>,
@@ -86,7 +99,11 @@ impl<'a> Table<'a> {
             messages: propagation.filter(|messages| messages.has_deliveries()),
             is_late: false,
         };
-        table.is_late = (0..run.nodes.len()).any(|node| table.has_late_value(node));
+        match (0..run.nodes.len()).map(|node| table.fit(node)).max() {
+            Some(Fit::Late) => table.is_late = true,
+            Some(Fit::Unseen) => table.messages = None,
+            Some(Fit::InTime) | None => {}
+        }
 
         for node in 0..run.nodes.len() {
             let mut start = 0;
@@ -135,6 +152,7 @@ impl<'a> Table<'a> {
         let count = unanswered.partition_point(|&end| end <= returned.min(incarnation.down));
         let mut arrival = Arrival {
             time: TimeRange::new(lacked.max(incarnation.up), returned),
+            cause: RangeCause::Unfollowed,
             may_have_kept: false,
             unanswered: unanswered[..count].last().copied().unwrap_or(0),
         };
@@ -143,56 +161,93 @@ impl<'a> Table<'a> {
         };
 
         let since = incarnation.since.max(column.incarnation_at(lacked).since);
-        let first_delivery = messages.delivery(value, node, 0);
-        let may_have_kept = !has_lacked && first_delivery.is_some_and(|time| time <= since);
-        let delivered = match messages.delivery(value, node, since) {
-            Some(time) if time <= returned => time,
+        let windows = messages.windows(value, node);
+        let (earlier, own) =
+            windows.split_at(windows.partition_point(|each| !each.is_after(since)));
+        let may_have_kept = !has_lacked && !earlier.is_empty();
+        let (first, last) = match column.bound(own, returned, messages) {
+            Some(bounds) => bounds,
             // The node returned the value although no message had brought it back, so it kept it.
-            _ if may_have_kept && returned < Nanos::MAX && messages.has_all_deliveries() => {
-                incarnation.up
+            None if may_have_kept && returned < Nanos::MAX && messages.has_all_deliveries() => {
+                (incarnation.up, incarnation.up)
             }
-            _ => return arrival,
+            None => return arrival,
         };
-
-        let mut at_least = arrival.time.at_least;
-        if !messages.may_have_digests() {
-            at_least = at_least.max(delivered);
-            arrival.may_have_kept = may_have_kept;
-        }
 
         // The reads overrule a message that did not leave the value on the node. A node that refuses
         // to answer may have the message, but it does not serve the value.
         let is_lost = returned.min(incarnation.down) == Nanos::MAX;
-        let is_overruled =
-            is_lost || lacked > delivered + MAX_HANDLING_TIME || arrival.unanswered > delivered;
-        let at_most = if self.is_late || is_overruled {
-            returned
+        let (at_most, cause) = if arrival.unanswered > last {
+            (returned, RangeCause::UnansweredRead)
+        } else if self.is_late || is_lost || lacked > last.saturating_add(MAX_HANDLING_TIME) {
+            (returned, RangeCause::Late)
+        } else if own.first().is_some_and(|first| column.is_cut_short(first)) {
+            (last, RangeCause::Restart)
         } else {
-            delivered
+            (last, RangeCause::Digest)
         };
-        arrival.time = TimeRange::new(at_least, at_most);
+        arrival.time = TimeRange::new(arrival.time.at_least.max(first), at_most);
+        arrival.cause = cause;
+        arrival.may_have_kept = may_have_kept;
         arrival
     }
 
-    /// Returns `true` if `node` has returned a value that it had still lacked well after its
-    /// delivery, or that no message had brought back after a restart.
-    fn has_late_value(&self, node: usize) -> bool {
+    /// Returns the worst way in which a value that `node` has returned fits the messages.
+    fn fit(&self, node: usize) -> Fit {
         let Some(messages) = self.messages else {
-            return false;
+            return Fit::Unseen;
         };
         let column = &self.columns[node];
-        column.reads.iter().any(|Read { times, diff }| {
+
+        let mut fit = Fit::InTime;
+        for Read { times, diff } in &column.reads {
             let since = column.incarnation_at(times.lacked).since;
-            let in_time = times.lacked.saturating_sub(MAX_HANDLING_TIME)..=times.returned;
-            diff.added.iter().any(|&value| {
-                let delivered = messages.delivery(value, node, since);
-                !delivered.is_some_and(|time| in_time.contains(&time))
-            })
-        })
+            for &value in &diff.added {
+                let windows = messages.windows(value, node);
+                let own = &windows[windows.partition_point(|each| !each.is_after(since))..];
+                match column.bound(own, times.returned, messages) {
+                    None => return Fit::Unseen,
+                    Some((_, last)) if last + MAX_HANDLING_TIME < times.lacked => fit = Fit::Late,
+                    Some(_) => {}
+                }
+            }
+        }
+        fit
     }
 }
 
 impl Column<'_> {
+    /// Returns the earliest and the latest time at which one of the `windows` can have brought a value
+    /// that the node `returned` at that time. Returns `None` if they all came later.
+    fn bound(
+        &self,
+        windows: &[Window],
+        returned: Nanos,
+        messages: &Propagation,
+    ) -> Option<(Nanos, Nanos)> {
+        let windows = &windows[..windows.partition_point(|each| each.first <= returned)];
+        let (oldest, newest) = (windows.first()?, windows.last()?);
+
+        let firm = windows
+            .iter()
+            .find(|each| each.is_proven && !self.is_cut_short(each));
+        let last = match firm {
+            Some(window) => window.last,
+            // Nothing else can have brought the value, so one of these windows did.
+            None if returned < Nanos::MAX && messages.has_all_deliveries() => newest.last,
+            None => returned,
+        };
+        Some((oldest.first, last.min(returned)))
+    }
+
+    /// Returns `true` if the node went down so soon after `window` that it may not have handled it.
+    fn is_cut_short(&self, window: &Window) -> bool {
+        let own = self
+            .incarnations
+            .partition_point(|each| window.is_after(each.down));
+        self.incarnations[own].down.saturating_sub(window.last) <= MAX_HANDLING_TIME
+    }
+
     /// Returns the incarnation that was running at `time`. The first one counts as the whole run.
     fn incarnation_at(&self, time: Nanos) -> &Incarnation {
         match self.incarnations.partition_point(|each| each.down <= time) {

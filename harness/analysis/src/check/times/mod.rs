@@ -9,11 +9,14 @@ mod blame;
 mod catch_up;
 mod spread;
 
+use std::collections::BTreeSet;
+
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::Presence;
 use swelkie_checkers::{Metric, Nanos, Outcome, TimeRange, ValueId, Verdict};
 use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
+use swelkie_store::report::RangeCause;
 
 use super::Requirements;
 use super::metrics::has_finished_recovery;
@@ -33,6 +36,8 @@ pub(super) struct Times {
     pub has_unanswered_reads: bool,
     /// The values that reached all nodes.
     pub values: Vec<TimeToAll>,
+    /// The reasons why the times of some values are ranges.
+    pub range_causes: BTreeSet<RangeCause>,
 }
 
 /// Sets `time.recovery` and the times of the values in `found`.
@@ -138,10 +143,12 @@ fn follow_values(
         }
     });
 
+    let (values, range_causes) = spread::measure(run, requirements, &table, &added, found);
     let of_faults = catch_ups.times();
     Times {
         catch_ups: Vec::from_iter(of_faults.filter_map(|(fault, time)| Some((fault?, time)))),
         has_unanswered_reads: table.has_unanswered_reads(),
-        values: spread::measure(run, requirements, &table, &added, found),
+        values,
+        range_causes,
     }
 }

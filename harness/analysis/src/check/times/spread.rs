@@ -1,10 +1,11 @@
 //! Measures how long the values took to spread, from the [`Table`] of their arrivals.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_checkers::set::Presence;
 use swelkie_checkers::{Metrics, Nanos, TimeRange, ValueId, Verdict, set_full};
 use swelkie_engine::FinishedRun;
+use swelkie_store::report::RangeCause;
 
 use super::Requirements;
 use super::arrivals::Table;
@@ -47,7 +48,8 @@ impl Sample {
 }
 
 /// Sets the times and `reached-all` under `<workload>.propagation`, and turns the stable latencies
-/// of `found` into ranges. Returns the time of each value that reached all nodes.
+/// of `found` into ranges. Returns the time of each value that reached all nodes, and the reasons
+/// why any times are ranges.
 ///
 /// The times count from the invocation of the add. A value has reached a node only if the checker
 /// has found it present there.
@@ -57,11 +59,12 @@ pub(super) fn measure(
     table: &Table,
     added: &AddedValues,
     found: &mut Verdict,
-) -> Vec<TimeToAll> {
+) -> (Vec<TimeToAll>, BTreeSet<RangeCause>) {
     let value_count = run.history.values.len();
     let mut to_node = Sample::default();
     let mut to_ninety_percent = Sample::default();
     let mut to_all = Vec::new();
+    let mut causes = BTreeSet::new();
     // For each value, the latest time at which a read might have lacked it.
     let mut last_doubts = vec![0; value_count];
 
@@ -95,6 +98,9 @@ pub(super) fn measure(
                 );
                 own.push(time);
                 to_node.push(time);
+                if !time.is_exact() {
+                    causes.insert(arrival.cause);
+                }
             }
         }
 
@@ -113,7 +119,7 @@ pub(super) fn measure(
 
     // A run that ended early has timed only the values that happened to be quick.
     if !has_finished_recovery(run) {
-        return Vec::new();
+        return (Vec::new(), causes);
     }
 
     let prefix = format!("{}.propagation", run.workload.name());
@@ -135,5 +141,5 @@ pub(super) fn measure(
         let suffix = class.map(|class| format!(".{class}")).unwrap_or_default();
         sample.set_metrics(&format!("{prefix}.time-to-all{suffix}"), metrics);
     }
-    to_all
+    (to_all, causes)
 }

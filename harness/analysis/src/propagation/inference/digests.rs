@@ -41,11 +41,15 @@ pub(super) struct Mentions {
     stride: usize,
     /// The mentions in journal order, or `None` if a client gave the value to the endpoint.
     cells: Vec<Option<Vec<Mention>>>,
+    /// For each endpoint, the times of its `init` requests.
+    pub starts: Vec<Vec<Nanos>>,
 }
 
 /// The mentions of a value at a node, up to the read that returned it.
 struct Case {
     read: Appearance,
+    /// The time at which the process that returned the value was initialized.
+    started: Nanos,
     received: Vec<Mention>,
     /// The fields in which the node sent the value, before a second field had brought it.
     forwarded: Vec<Field>,
@@ -59,6 +63,7 @@ impl Mentions {
             endpoints,
             stride,
             cells,
+            starts: vec![Vec::new(); endpoints],
         }
     }
 
@@ -109,10 +114,20 @@ impl Mentions {
     pub(super) fn digests(&self, fields: &BTreeSet<Field>, reads: &Appearances) -> BTreeSet<Field> {
         let cases = self.cases(fields, reads);
         let mut refutations: BTreeMap<Field, usize> = BTreeMap::new();
-        for Case { read, received, .. } in &cases {
+        for Case {
+            read,
+            started,
+            received,
+            ..
+        } in &cases
+        {
             let ignored = received.partition_point(|mention| mention.time < read.lacked);
             if ignored < received.len() {
-                for mention in &received[..ignored] {
+                // An earlier process may have had the value, and forgotten it.
+                for mention in received[..ignored]
+                    .iter()
+                    .filter(|each| each.time > *started)
+                {
                     *refutations.entry(mention.field).or_default() += 1;
                 }
             }
@@ -123,8 +138,13 @@ impl Mentions {
         refutations.into_keys().collect()
     }
 
+    /// Returns the `fields` that are known to deliver values.
+    pub(super) fn proven(&self, fields: &BTreeSet<Field>, reads: &Appearances) -> BTreeSet<Field> {
+        proven_fields(&self.cases(fields, reads))
+    }
+
     /// Returns the `fields` that may be digests, and would then make an arrival look too early.
-    /// Without these fields, the time of each arrival is an upper bound.
+    /// The paths of the values leave these fields out.
     ///
     /// Returns `None` if no field would be left to explain some arrival.
     pub(super) fn suspects(
@@ -172,8 +192,11 @@ impl Mentions {
                     Direction::Sent => {}
                 }
             }
+            let starts = &self.starts[index % self.endpoints];
+            let earlier = &starts[..starts.partition_point(|&time| time <= read.returned)];
             cases.push(Case {
                 read,
+                started: earlier.last().copied().unwrap_or(0),
                 received,
                 forwarded,
             });

@@ -46,7 +46,8 @@ use swelkie_checkers::ValueId;
 use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 use swelkie_store::report::ValueSource;
 
-use super::bodies;
+use super::bodies::{self, RequestKind};
+use super::deliveries::Evidence;
 use super::endpoints::{EndpointKind, Endpoints};
 use super::reads::Appearances;
 use super::values::AddedValues;
@@ -87,8 +88,21 @@ pub(super) fn infer_carriers(
     let is_undecided = suspects.is_none();
     let suspects = suspects.unwrap_or_default();
 
+    // A field that never came first, such as an acknowledgment, matters only after a restart.
+    let has_restarts = pass.mentions.starts.iter().any(|times| times.len() > 1);
+    let mut evidence = BTreeMap::new();
+    if is_undecided || !suspects.is_empty() || has_restarts {
+        let proven = pass.mentions.proven(&unrefuted, reads);
+        let doubtful = unrefuted.difference(&proven).zip(0..);
+        evidence.extend(doubtful.map(|(&field, number)| (field, Evidence::Doubtful(number))));
+        if !evidence.is_empty() {
+            evidence.extend(proven.into_iter().map(|field| (field, Evidence::Proven)));
+        }
+    }
+
     Ok(Carriers {
         carriers: &unrefuted - &suspects,
+        evidence,
         has_suspects: !suspects.is_empty(),
         is_undecided,
         is_ambiguous: pass.learner.is_ambiguous(),
@@ -139,7 +153,9 @@ impl Observer for InferencePass<'_> {
         // A sender that is not an endpoint is a client, whose requests have a known format.
         let Some(src) = self.endpoints.index_of(&message.src) else {
             let mut values = Vec::new();
-            bodies::parse_request(body, self.added, &mut values);
+            if let Some(RequestKind::Init) = bodies::parse_request(body, self.added, &mut values) {
+                self.mentions.starts[dest as usize].push(at.time);
+            }
             return (!values.is_empty()).then_some(PendingMessage::Request { dest, values });
         };
 
@@ -308,6 +324,8 @@ fn values_of(scalars: &[Scalar]) -> impl Iterator<Item = ValueId> {
 /// The fields that were inferred to contain values.
 pub(super) struct Carriers {
     carriers: BTreeSet<Field>,
+    /// All fields that may deliver values, or none if no field is in doubt.
+    evidence: BTreeMap<Field, Evidence>,
     /// `true` if a field was left out because it may be a digest. If it does deliver, values have
     /// arrived earlier than the carriers show.
     pub has_suspects: bool,
@@ -325,6 +343,7 @@ impl Carriers {
     pub(super) fn restore(source: &ValueSource, endpoints: &Endpoints) -> Carriers {
         Carriers {
             carriers: source.fields.iter().copied().collect(),
+            evidence: BTreeMap::new(),
             has_suspects: source.upper_bounds,
             is_undecided: false,
             is_ambiguous: source.ambiguous,
@@ -353,6 +372,20 @@ impl Carriers {
             }
         }
         is_well_formed
+    }
+
+    /// Returns `true` if a field that may be a digest bears on the times of the values.
+    pub(super) fn is_in_doubt(&self) -> bool {
+        !self.evidence.is_empty()
+    }
+
+    /// Iterates over the mentions in the body that was last passed to [`Carriers::extract`]. There
+    /// are none unless a field [is in doubt](Carriers::is_in_doubt).
+    pub(super) fn mentions(&self) -> impl Iterator<Item = (ValueId, Evidence)> {
+        let fields = self.candidates.by_field();
+        fields
+            .filter_map(|(field, scalars)| Some((*self.evidence.get(&field)?, scalars)))
+            .flat_map(|(evidence, scalars)| values_of(scalars).map(move |value| (value, evidence)))
     }
 
     /// Returns the type of the body that was last passed to [`Carriers::extract`], if it is a reply.

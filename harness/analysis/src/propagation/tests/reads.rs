@@ -47,6 +47,28 @@ fn run([first, second]: [&str; 2], reads: &[(u64, &[ValueId])]) -> Run {
     run
 }
 
+/// Returns the ends of the windows of `value` on n1, in milliseconds.
+fn windows(run: &Run, value: ValueId) -> Vec<[u64; 2]> {
+    let windows = run.analyze().windows(value, 1).into_owned();
+    Vec::from_iter(
+        windows
+            .iter()
+            .map(|each| [each.first / ms(1), each.last / ms(1)]),
+    )
+}
+
+#[test]
+fn fields_that_may_be_digests_bound_the_time() {
+    let crossed = [
+        r#"{"type":"sync","a":[0],"b":[1]}"#,
+        r#"{"type":"sync","a":[1],"b":[0]}"#,
+    ];
+    for messages in [[HAVE, SYNC], crossed] {
+        let run = run(messages, &[(50, &[]), (250, &[0, 1])]);
+        assert_eq!(windows(&run, 0), [[100, 200]]);
+    }
+}
+
 #[test]
 fn digest_does_not_deliver() {
     let run = run([HAVE, SYNC], &[(150, &[]), (250, &[0, 1])]);
@@ -79,12 +101,12 @@ fn forgotten_value_is_timed_by_the_delivery_that_brought_it_back() {
 #[test]
 fn read_that_overtakes_a_delivery_shows_no_loss() {
     let mut run = run([SYNC, SYNC], &[(105, &[]), (250, &[0, 1])]);
-    assert_eq!(run.analyze().delivery(0, 1, 0), Some(ms(100)));
+    assert_eq!(windows(&run, 0), [[100, 100]]);
 
     // After a longer time, the second message counts for the path. The first remains a lower end.
     run.history.operations[2].invoked = ms(150);
     assert_eq!(run.first_arrivals("0"), [Some(0), Some(200)]);
-    assert_eq!(run.analyze().delivery(0, 1, 0), Some(ms(100)));
+    assert_eq!(windows(&run, 0), [[100, 100]]);
 }
 
 #[test]

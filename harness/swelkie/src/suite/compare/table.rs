@@ -8,10 +8,11 @@ use swelkie_protocol::Priority;
 use swelkie_protocol::text::{grouped, table, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::parts::{Cell, MIN_NAME_WIDTH, Mark, Medium, Table};
+use swelkie_store::report::RangeCause;
 use textwrap::core::Word;
 use textwrap::{Options, WordSeparator};
 
-use super::contender::Contender;
+use super::contender::{Contender, reports};
 use super::decision::Standing;
 use super::display::MAX_NAMED;
 use super::entry::{Outcome, Spread};
@@ -360,11 +361,17 @@ impl Ranking<'_> {
             return;
         }
 
-        const ONLY_READS: &str = "only the reads show when values arrived";
+        let reports = inexact.iter().flat_map(|node| reports(node.runs));
+        let causes = reports.flat_map(|report| report.range_causes.clone());
+        // The shards of earlier releases have no causes.
+        let causes = RangeCause::describe(&causes.collect());
+        let cause = causes
+            .as_deref()
+            .unwrap_or("only the reads show when values arrived");
         let is_frequent = inexact[0].test.spec.recovery().kind == RecoveryKind::Frequent;
         let (reason, advice) = match self.latency {
-            Latency::TimeToAll if is_frequent => (ONLY_READS, "raise --rate"),
-            Latency::TimeToAll => (ONLY_READS, "raise --rate, and pass --recovery-frequent"),
+            Latency::TimeToAll if is_frequent => (cause, "raise --rate"),
+            Latency::TimeToAll => (cause, "raise --rate, and pass --recovery-frequent"),
             Latency::TimeToReply => ("requests timed out", "raise --rpc-timeout"),
         };
         let mut note = format!(
