@@ -100,7 +100,7 @@ pub enum LimitOutcome {
     Missed,
     /// A mean is a range, of which only one end meets the limit.
     Undecided,
-    /// Both times start at 0, so that they show little more than how rare the reads were.
+    /// The ends of both times show little more than how rare the reads were.
     Blind,
     /// The messages have shown when values arrived only in the baseline, or only now.
     Mismatched,

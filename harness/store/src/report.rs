@@ -240,16 +240,16 @@ pub enum RouteDoubt {
 #[serde(rename_all = "kebab-case")]
 pub enum RangeCause {
     /// Only the reads bound the time.
-    #[error("Swelkie could not follow the values through the messages")]
+    #[error("Swelkie could not follow the values")]
     Unfollowed,
     /// Several fields listed the value, and no read shows which of them delivered it.
-    #[error("a message may have listed a value without delivering it")]
+    #[error("a message field may be a digest")]
     Digest,
     /// A read lacked some value well after its delivery.
-    #[error("a node still lacked a value after a message had listed it")]
+    #[error("a node may apply messages late")]
     Late,
     /// The node may not have had the time to store the value.
-    #[error("a node went down just as a value reached it")]
+    #[error("a node went down right after a delivery")]
     Restart,
     /// The node may have lacked the value while it did not answer.
     #[error("a node refused a read or let it time out")]

@@ -715,7 +715,7 @@ fn time_to_all_nodes_can_be_limited_after_the_baseline_was_saved() {
     project.run(0, line);
     assert_says(
         &project.run(2, &format!("{line} --no-messages")),
-        "values could be followed on only one side",
+        "messages timed the values on only one side",
     );
 
     // Even the lower end of this range is far beyond the baseline.

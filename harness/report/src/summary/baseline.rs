@@ -153,8 +153,8 @@ fn obstacle(outcome: LimitOutcome) -> Option<(&'static str, &'static str)> {
             " Raise --rate, also in the baseline.",
         ),
         LimitOutcome::Mismatched => (
-            "values could be followed on only one side",
-            " For some seed, the time is exact only in the baseline, or only now.",
+            "messages timed the values on only one side",
+            " For some seed, the other side has only the reads to go by.",
         ),
         LimitOutcome::NotInBaseline => (
             "the baseline lacks the test or the figure",

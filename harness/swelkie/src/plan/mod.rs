@@ -147,6 +147,7 @@ impl Plan {
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
                 has_chosen_cwd: spec.cwd.is_some(),
                 has_node_without_client: spec.clients() < spec.frontends().len(),
+                disk_latency: spec.disk_latency(),
                 has_maelstrom_timing: spec.maelstrom_timing == Some(true),
                 omits_messages: spec.no_messages(),
                 operation_source,

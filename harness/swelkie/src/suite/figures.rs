@@ -51,7 +51,7 @@ pub struct RunFigures {
     metrics_version: u32,
     /// See [`Report::range_causes`].
     #[serde(default)]
-    range_causes: BTreeSet<RangeCause>,
+    pub(super) range_causes: BTreeSet<RangeCause>,
     /// See [`Report::still_sending`].
     #[serde(default)]
     pub(super) still_sending: bool,

@@ -17,11 +17,16 @@ use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{Nanos, Outcome, TimeRange, ValueId};
 use swelkie_engine::FinishedRun;
 use swelkie_faults::Change;
+use swelkie_protocol::Time;
 use swelkie_store::report::RangeCause;
 
+use super::Requirements;
 use super::blame::Blame;
 use crate::propagation::reads::{Read, Sightings, reads_by_node};
 use crate::propagation::{MAX_HANDLING_TIME, Propagation, Window};
+
+/// The number of syncs that a message may take, because a node may sync each value of a batch.
+const MAX_SYNCS: u32 = 50;
 
 /// The arrival of a value at a node.
 pub(super) struct Arrival {
@@ -63,6 +68,8 @@ struct Column<'a> {
     /// The ends of the reads that the node refused or let time out, in order.
     unanswered: Vec<Nanos>,
     incarnations: Vec<Incarnation>,
+    /// The time that the node may need to store the values of a message.
+    storing_time: Nanos,
 }
 
 /// The way in which the reads fit the messages, from best to worst.
@@ -90,12 +97,13 @@ impl<'a> Table<'a> {
     /// a function that returns the arrival of a value at that incarnation.
     pub(super) fn build(
         run: &'a FinishedRun,
+        requirements: &Requirements,
         blame: &Blame,
         propagation: Option<&'a Propagation>,
         mut visit: impl FnMut(usize, &Incarnation, &dyn Fn(ValueId) -> Arrival),
     ) -> Table<'a> {
         let mut table = Table {
-            columns: columns(run, blame),
+            columns: columns(run, requirements, blame),
             messages: propagation.filter(|messages| messages.has_deliveries()),
             is_late: false,
         };
@@ -245,7 +253,7 @@ impl Column<'_> {
         let own = self
             .incarnations
             .partition_point(|each| window.is_after(each.down));
-        self.incarnations[own].down.saturating_sub(window.last) <= MAX_HANDLING_TIME
+        self.incarnations[own].down.saturating_sub(window.last) <= self.storing_time
     }
 
     /// Returns the incarnation that was running at `time`. The first one counts as the whole run.
@@ -257,7 +265,12 @@ impl Column<'_> {
     }
 }
 
-fn columns<'a>(run: &'a FinishedRun, blame: &Blame) -> Vec<Column<'a>> {
+fn columns<'a>(
+    run: &'a FinishedRun,
+    requirements: &Requirements,
+    blame: &Blame,
+) -> Vec<Column<'a>> {
+    let syncs = Time::ZERO + requirements.disk_latency.saturating_mul(MAX_SYNCS);
     let mut columns = Vec::new();
     for (node, reads) in reads_by_node(&run.history).into_iter().enumerate() {
         let joined = joining_time(run, node);
@@ -265,6 +278,7 @@ fn columns<'a>(run: &'a FinishedRun, blame: &Blame) -> Vec<Column<'a>> {
             reads,
             sightings: Sightings::new(run.history.values.len()),
             unanswered: Vec::new(),
+            storing_time: MAX_HANDLING_TIME.max(syncs.nanos()),
             incarnations: vec![Incarnation::new(joined, joined)],
         });
     }

@@ -122,26 +122,32 @@ fn follow_values(
 ) -> Times {
     let added = AddedValues::from_history(&run.history);
 
-    let table = Table::build(run, blame, propagation, |node, incarnation, arrival_of| {
-        if !run.history.nodes[node].checked {
-            return;
-        }
-        for value in 0..run.history.values.len() as ValueId {
-            if let Some(acked) = added.add_times(value).and_then(|add| add.acked)
-                && acked < incarnation.down
-                && found.whereabouts.get(value, node) != Presence::NotRequired
-            {
-                let arrival = arrival_of(value);
-                catch_ups.add(Wait {
-                    node,
-                    since: acked.max(incarnation.since),
-                    until: arrival.time,
-                    down: incarnation.down,
-                    is_certain: !arrival.may_have_kept,
-                });
+    let table = Table::build(
+        run,
+        requirements,
+        blame,
+        propagation,
+        |node, incarnation, arrival_of| {
+            if !run.history.nodes[node].checked {
+                return;
             }
-        }
-    });
+            for value in 0..run.history.values.len() as ValueId {
+                if let Some(acked) = added.add_times(value).and_then(|add| add.acked)
+                    && acked < incarnation.down
+                    && found.whereabouts.get(value, node) != Presence::NotRequired
+                {
+                    let arrival = arrival_of(value);
+                    catch_ups.add(Wait {
+                        node,
+                        since: acked.max(incarnation.since),
+                        until: arrival.time,
+                        down: incarnation.down,
+                        is_certain: !arrival.may_have_kept,
+                    });
+                }
+            }
+        },
+    );
 
     let (values, range_causes) = spread::measure(run, requirements, &table, &added, found);
     let of_faults = catch_ups.times();

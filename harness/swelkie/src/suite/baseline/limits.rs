@@ -8,6 +8,7 @@ use swelkie_checkers::catalog::{Source, describe};
 use swelkie_checkers::{Metric, Validity};
 use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_store::baseline::{LimitCheck, LimitOutcome};
+use swelkie_store::report::RangeCause;
 
 use super::TestBaseline;
 use crate::plan::{catalog, check_measurable};
@@ -112,10 +113,15 @@ pub(super) fn check(
     let is_cost_or_time = describe(name).source != Source::Other;
     let is_mismatched =
         new.is_measured_differently(old, name) && !margin.is_certainly_missed(baseline, current);
+    // Only the next read bounds a time that starts at 0, or that of a node which is late. If the reads
+    // are rare, neither end need move when the nodes get slower.
+    let mut causes = new.runs.iter().map(|run| &run.range_causes);
+    let is_timed_by_reads = (starts_at_zero(old, name) && starts_at_zero(new, name))
+        || causes.all(|causes| causes.contains(&RangeCause::Late));
+    let fastest = Metric::Duration(baseline.range().map_or(0, |range| range.at_least));
     let is_blind = describe(name).source == Source::Arrivals
-        && starts_at_zero(old, name)
-        && starts_at_zero(new, name)
-        && margin.judge(Metric::Duration(0), current) != Validity::Valid;
+        && is_timed_by_reads
+        && margin.judge(fastest, current) != Validity::Valid;
     check.outcome = match margin.judge(baseline, current) {
         _ if new.is_sound && is_mismatched => LimitOutcome::Mismatched,
         Validity::Invalid => LimitOutcome::Missed,

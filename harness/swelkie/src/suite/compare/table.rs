@@ -1,6 +1,8 @@
 //! The table of `swelkie compare`, which has one row for each contender. A contender is a program or
 //! a built-in node, and the code calls it `node`.
 
+use std::collections::BTreeMap;
+
 use itertools::Itertools as _;
 use swelkie_checkers::Validity;
 use swelkie_engine::RecoveryKind;
@@ -361,33 +363,36 @@ impl Ranking<'_> {
             return;
         }
 
-        let reports = inexact.iter().flat_map(|node| reports(node.runs));
-        let causes = reports.flat_map(|report| report.range_causes.clone());
-        // The shards of earlier releases have no causes.
-        let causes = RangeCause::describe(&causes.collect());
-        let cause = causes
-            .as_deref()
-            .unwrap_or("only the reads show when values arrived");
+        // The shards of earlier releases do not have the causes of their ranges.
+        const ONLY_READS: &str = "only the reads show when values arrived";
         let is_frequent = inexact[0].test.spec.recovery().kind == RecoveryKind::Frequent;
-        let (reason, advice) = match self.latency {
-            Latency::TimeToAll if is_frequent => (cause, "raise --rate"),
-            Latency::TimeToAll => (cause, "raise --rate, and pass --recovery-frequent"),
+        let (fallback, advice) = match self.latency {
+            Latency::TimeToAll if is_frequent => (ONLY_READS, "raise --rate"),
+            Latency::TimeToAll => (ONLY_READS, "raise --rate, and pass --recovery-frequent"),
             Latency::TimeToReply => ("requests timed out", "raise --rpc-timeout"),
         };
-        let mut note = format!(
-            "no exact latencies for {}, because {reason}",
-            self.names(&inexact, MAX_NAMED)
-        );
+        let mut by_reason: BTreeMap<String, Vec<&Contender>> = BTreeMap::new();
+        for node in inexact {
+            let causes = reports(node.runs).flat_map(|report| report.range_causes.clone());
+            let reason = RangeCause::describe(&causes.collect()).unwrap_or(fallback.to_owned());
+            by_reason.entry(reason).or_default().push(node);
+        }
 
         // The conclusion has the advice if a contender lacks a verdict.
-        if self
-            .networks
-            .iter()
+        let mut networks = self.networks.iter();
+        let mut advice = networks
             .all(|network| network.decision.undecided.is_empty())
-        {
-            note += &format!("; {advice}");
+            .then_some(advice);
+        for (reason, nodes) in by_reason {
+            let names = self.names(&nodes, MAX_NAMED);
+            let ending = advice
+                .take()
+                .map(|text| format!("; {text}"))
+                .unwrap_or_default();
+            table.note(&format!(
+                "no exact latencies for {names}, because {reason}{ending}"
+            ));
         }
-        table.note(&note);
     }
 }
 
