@@ -1,5 +1,6 @@
 //! Compares the values that were sent with those that clients found in the logs.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::clients::{self, EmptyPolls};
@@ -48,8 +49,7 @@ impl<'a> Analysis<'a> {
             &mut analysis.findings,
         );
         analysis.check_polled(&order);
-        let highest_polled = analysis.highest_polled();
-        analysis.check_unpolled(&highest_polled);
+        analysis.check_unpolled();
         analysis
     }
 
@@ -175,23 +175,48 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    /// Returns the polled entry with the highest offset of each key.
-    fn highest_polled(&self) -> BTreeMap<Key, LogEntry> {
-        let mut highest_polled: BTreeMap<Key, LogEntry> = BTreeMap::new();
-        for &entry in &self.parser.entries {
-            if self.history.operations[entry.operation()].f != "poll" {
+    /// Maps each polled offset of the `keys` to the best proof that the polls have passed it. That is
+    /// the entry at or after that offset whose poll had come from the lowest one.
+    fn proofs(&mut self, keys: &BTreeSet<Key>) -> BTreeMap<(Key, i64), LogEntry> {
+        let mut passed: Vec<(LogEntry, i64)> = Vec::new();
+        for (index, poll) in self.history.operations.iter().enumerate() {
+            if keys.is_empty() || poll.f != "poll" {
                 continue;
             }
-            let highest = highest_polled.entry(entry.key).or_insert(entry);
-            if entry.offset > highest.offset {
-                *highest = entry;
+            let mut next = self
+                .parser
+                .parse_poll_start(&poll.input)
+                .unwrap_or_default();
+            for &entry in self.parser.entries_of(index) {
+                let from = next.insert(entry.key, entry.offset.saturating_add(1));
+                if keys.contains(&entry.key) {
+                    passed.push((entry, from.unwrap_or(entry.offset)));
+                }
             }
         }
-        highest_polled
+        passed.sort_by_key(|(entry, _)| Reverse((entry.key, entry.offset)));
+
+        let mut proofs = BTreeMap::new();
+        for own in passed.chunk_by(|(a, _), (b, _)| a.key == b.key) {
+            let mut best = own[0];
+            for &(entry, from) in own {
+                if from <= best.1 {
+                    best = (entry, from);
+                }
+                proofs.insert((entry.key, entry.offset), best.0);
+            }
+        }
+        proofs
     }
 
     /// Classifies the acknowledged values that no poll returned.
-    fn check_unpolled(&mut self, highest_polled: &BTreeMap<Key, LogEntry>) {
+    fn check_unpolled(&mut self) {
+        let unpolled = self
+            .sends
+            .iter()
+            .filter(|(_, send)| send.offset.is_some() && send.first_polled.is_none());
+        let proofs = self.proofs(&unpolled.map(|(record, _)| record.key).collect());
+
         let completion_ranks = self.history.completion_ranks();
         for (record, send) in &self.sends {
             let (Some(offset), None) = (send.offset, send.first_polled) else {
@@ -201,8 +226,9 @@ impl<'a> Analysis<'a> {
 
             // The value is lost if a poll reached or passed its offset. Otherwise it is unseen only
             // if a poll for it began after the acknowledgment and returned nothing.
-            if let Some(&later) = highest_polled.get(&record.key)
-                && later.offset >= offset
+            if let Some((_, &later)) = proofs
+                .range((record.key, offset)..=(record.key, i64::MAX))
+                .next()
             {
                 self.findings.add(Finding::LostWrite { sent, later });
             } else if let Some(rank) = completion_ranks[send.operation]

@@ -143,6 +143,10 @@ impl Finding {
             Finding::AbortedRead { polled, send } | Finding::Premature { polled, send } => {
                 (*send, polled.operation())
             }
+            Finding::PollOutOfOrder {
+                polls,
+                skipped: Some(skipped),
+            } if polls.is_within_one_operation() => (skipped.operation(), polls.second_operation),
             Finding::NonmonotonicSend(pair) | Finding::PollOutOfOrder { polls: pair, .. } => {
                 (pair.first_operation, pair.second_operation)
             }

@@ -255,6 +255,26 @@ fn skip_does_not_call_values_adjacent_that_have_a_duplicate_between_them() {
 }
 
 #[test]
+fn lost_write_cites_the_poll_that_skipped_it() {
+    let mut log = Log::default();
+    for offset in 0..4 {
+        log.send(0, "9", offset as u64 + 1, offset);
+    }
+    log.poll(1, &json!({"9": [[0, 1], [2, 3]]}));
+    log.poll(2, &json!({"9": [[3, 4]]}));
+
+    let verdict = check(&log.history());
+    assert_verdict(
+        &verdict,
+        Validity::Invalid,
+        &["lost-write", "int-poll-skip"],
+    );
+    for anomaly in verdict.anomalies {
+        assert_eq!(anomaly.operations, [1, 4], "{}", anomaly.text);
+    }
+}
+
+#[test]
 fn value_at_three_offsets_is_one_duplicate() {
     let mut log = Log::default();
     log.send(0, "9", 1, 0);
