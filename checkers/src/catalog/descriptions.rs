@@ -77,7 +77,7 @@ const DESCRIPTIONS: &[Description] = &[
         .since(3),
     new("availability", MetricKind::Share)
         .better(Direction::Higher)
-        .label("successful operations"),
+        .label("served operations"),
     // A limit may give the number of an error that is counted under its name, so an absent count
     // proves nothing. Only error 13 is known to be counted under its number.
     part("**.error-13"),

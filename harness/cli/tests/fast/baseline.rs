@@ -598,7 +598,7 @@ fn node_that_refuses_values_is_neither_better_nor_within_a_limit_on_its_cost() {
         2,
         &format!("{line} --baseline base.json --bin python3 -- picky.py"),
     );
-    assert_says(&summary, "Fewer operations succeeded");
+    assert_says(&summary, "The nodes served fewer operations");
     assert_says(&summary, "Limit undecided");
     assert!(!summary.contains("Better"), "{summary}");
 }

@@ -412,11 +412,7 @@ fn table_shows_that_a_passed_test_served_little() {
     ] {
         let run = project.run(&format!("{suite} {node}"));
         assert_eq!(run.status, 0, "{run}");
-        assert_eq!(
-            run.stdout.contains("successful operations"),
-            is_shown,
-            "{run}"
-        );
+        assert_eq!(run.stdout.contains("served operations"), is_shown, "{run}");
     }
 }
 

@@ -57,7 +57,7 @@ pub fn sentences(changes: &Changes) -> Vec<String> {
         }
         if let Some([old, new]) = test.fewer_operations {
             lines.push(format!(
-                "Fewer operations succeeded{} ({} per run instead of {}), so no figure counts as \
+                "The nodes served fewer operations{} ({} per run instead of {}), so no figure counts as \
                  better.",
                 about(test),
                 three_digits(new),
