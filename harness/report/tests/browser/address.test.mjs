@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { filterField, openTab, ready, search, settled, showWholeRun, textOf, withPage } from "./browser.mjs";
-import { reportPath } from "./runs.mjs";
+import { load, reportPath } from "./runs.mjs";
 
 async function reload(page) {
   await settled(page);
@@ -115,3 +115,47 @@ for (const [tab, axis] of [["timeline", "time"], ["timeline", "order"], ["networ
     });
   });
 }
+
+test("back returns to the opening view, although that was zoomed already", async () => {
+  await withPage(reportPath("staleRead"), {}, async (page) => {
+    await ready(page);
+    await openTab(page, "timeline");
+    await settled(page);
+    // Open the timeline directly, as a link does.
+    const opening = page.url();
+    await page.goto("about:blank");
+    await page.goto(opening);
+    await ready(page);
+
+    await page.locator("#timeline .timeline").first().press("+");
+    await settled(page);
+    assert.notEqual(page.url(), opening);
+    await page.goBack();
+    await settled(page);
+    assert.equal(page.url(), opening);
+  });
+});
+
+test("search says that a filter may hide matches", async () => {
+  await withPage(reportPath("lost"), {}, async (page) => {
+    await ready(page);
+    await filterField(page, "node").selectOption({ label: "n1" });
+    assert.match(await search(page, "message=4"), /and pass the filters/);
+  });
+});
+
+test("following a lost value highlights no other cause", async () => {
+  await withPage(reportPath("twoCauses"), {}, async (page) => {
+    await ready(page);
+    await openTab(page, "timeline");
+    const run = await load(reportPath("twoCauses"));
+    assert.ok(run.report.causes.length > 1);
+    const listed = new Set([...run.report.anomalies.keys()].map((index) => run.anomalyValue(index)).concat(run.examples.map(({ value }) => value)));
+    const other = [...Array(run.propagation.values.count).keys()].find((value) => !listed.has(value));
+
+    await page.getByLabel("follow value").fill(run.propagation.values.label(other));
+    await page.keyboard.press("Enter");
+    await settled(page);
+    assert.equal(await page.locator(".cause.current").count(), 0);
+  });
+});

@@ -29,6 +29,8 @@ export const RUNS = {
   lost: { status: 1, args: [...flood, "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1"] },
   // Values are lost because nodes keep them only in memory and are killed.
   killed: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--run-to-end", "--latency", "50", "--time-limit", "10", "--nemesis", "kill", "--nemesis-interval", "2", "--seed", "1"] },
+  // Partitions lose some values, and kills lose others.
+  twoCauses: { status: 1, args: [...flood, "--run-to-end", "--time-limit", "10", "--nemesis", "partition,kill", "--nemesis-interval", "2", "--seed", "1"] },
   // A value spreads within a millisecond, and a kill loses it seconds later.
   killedLater: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--time-limit", "20", "--rate", "20", "--nemesis", "kill", "--seed", "16"] },
   // A poll skips a message that was sent seconds earlier.

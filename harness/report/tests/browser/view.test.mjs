@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { messageArrow } from "../../src/html/assets/arrows.js";
+import { fitText } from "../../src/html/assets/canvas.js";
 import { formatBytes, formatCount, formatDuration, formatTime, formatTimes, escapeText, unescapeJson } from "../../src/html/assets/text.js";
 import { formatHash, makeView, parseHash } from "../../src/html/assets/view.js";
 
@@ -123,4 +125,17 @@ test("numbers are formatted with units", () => {
   assert.deepEqual([0, 12, 1500, 81_200_000, 1.4e9, 125e9, -3e6, NaN].map(formatDuration), ["0\u00a0s", "12\u00a0ns", "1.50\u00a0µs", "81.2\u00a0ms", "1.40\u00a0s", "2\u00a0min 5\u00a0s", "-3\u00a0ms", "–"]);
   assert.deepEqual([0, 999, 12345, 1234567.8, 0.512, NaN].map(formatCount), ["0", "999", "12,345", "1,234,568", "0.51", "–"]);
   assert.deepEqual([0, 512, 1536, 5 << 20].map(formatBytes), ["0\u00a0B", "512\u00a0B", "1.50\u00a0KiB", "5\u00a0MiB"]);
+});
+
+test("dropped message ends between its receiver and the track before it", () => {
+  const tracks = [0, 100, 200].map((middle) => ({ middle }));
+  const messages = { src: [0, 2], dest: [2, 0], sent: [0, 0], endTime: [9, 9], outcome: [2, 2], reason: [0, 0] };
+  const frame = { axis: { messages }, run: { messages, reasons: ["partition"] }, pixel: (x) => x, top: 0, left: 0, right: 99 };
+  const ends = [0, 1].map((row) => messageArrow(frame, { tracks, trackIndex: [0, 1, 2] }, row).y2);
+  assert.deepEqual(ends, [155, 45]);
+});
+
+test("long names keep the ending that tells them apart", () => {
+  const context = { measureText: (text) => ({ width: 8 * text.length }) };
+  assert.equal(fitText(context, "storage-replica-12", 64, 2), "stora…12");
 });

@@ -21,6 +21,8 @@ const STEPPING_KEYS = /^(Arrow|Page|Home$|End$)/;
 export function syncWithUrl(run) {
   const opening = formatHash(view);
   let last = currentPlace();
+  /** The view that the current entry of the history had when the user got there. */
+  let arrival = opening;
   let isStepping = false;
   /** The fragment that is waiting to replace the current one, or null. */
   let pending = null;
@@ -28,7 +30,8 @@ export function syncWithUrl(run) {
   const write = (method, fragment) => {
     if (fragment === (location.hash.slice(1) || opening)) return;
     try {
-      history[method](null, "", `#${fragment}`);
+      // The state tells the entries that we have added from the one with which the page opened.
+      history[method](method === "pushState" || history.state, "", `#${fragment}`);
     } catch {
       // Some browsers throw when they limit the rate of changes. The next update will catch up.
     }
@@ -42,10 +45,12 @@ export function syncWithUrl(run) {
     pending = null;
     showFragment(run, location.hash || opening);
     last = currentPlace();
+    arrival = formatHash(view);
   };
   const writeUrl = () => {
     const place = currentPlace();
-    const isNewEntry = place.subject !== last.subject || (place.row !== last.row && !isStepping);
+    const leavesOpening = !history.state && formatHash(view) !== arrival;
+    const isNewEntry = leavesOpening || place.subject !== last.subject || (place.row !== last.row && !isStepping);
     last = place;
     if (isNewEntry) {
       flush();
@@ -92,13 +97,15 @@ function showFragment(run, fragment) {
   if (events) view.order.setWindow(events.from, events.to);
   view.setAxis(events ? "order" : "time");
 
+  // A followed value may belong to none of several causes.
+  const defaultAnomaly = value >= 0 && run.report.causes.length > 1 ? -1 : firstAnomaly(run);
   const hasDetails = event < run.events.count && !isMessageEvent(run.events.kind[event]);
   view.select({
     row: validIndex(row, run.messages.count),
     value: validIndex(value, values),
     node: validIndex(node, run.endpoints.length),
     operation: validIndex(operation, run.operations.count),
-    anomaly: anomaly < run.report.anomalies?.length ? anomaly : firstAnomaly(run),
+    anomaly: anomaly < run.report.anomalies?.length ? anomaly : defaultAnomaly,
     event: hasDetails ? event : -1,
     time,
   });

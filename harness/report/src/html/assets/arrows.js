@@ -11,11 +11,13 @@ export function messageArrow(frame, { tracks, trackIndex }, row) {
   const { src, dest, sent, endTime, outcome } = frame.axis.messages;
   const [from, to] = [tracks[trackIndex[src[row]]], tracks[trackIndex[dest[row]]]];
   if (!from || !to) return null;
-  // The arrow of a dropped message stops short: about halfway for a partition or packet loss, and
-  // just before the receiver for any other reason.
-  const fraction = outcome[row] === 0 ? 1 : ["partition", "loss"].includes(dropReason(frame.run, row)) ? 0.55 : 0.86;
+  // The arrow of a dropped message ends between its receiver and the track before it, so that no other
+  // node seems to be cut off. It ends about halfway for a partition or packet loss, and otherwise just
+  // before the receiver.
+  const shortfall = outcome[row] === 0 ? 0 : ["partition", "loss"].includes(dropReason(frame.run, row)) ? 0.45 : 0.14;
+  const before = tracks[trackIndex[dest[row]] + Math.sign(from.middle - to.middle)];
   const [x1, y1] = [frame.pixel(sent[row]), frame.top + from.middle];
-  const [x2, y2] = [frame.pixel(Number.isNaN(endTime[row]) ? frame.axis.end : endTime[row]), y1 + fraction * (to.middle - from.middle)];
+  const [x2, y2] = [frame.pixel(Number.isNaN(endTime[row]) ? frame.axis.end : endTime[row]), frame.top + to.middle + shortfall * (before.middle - to.middle)];
   // Clip the line near the viewport, because coordinates far outside it lose precision.
   const [low, high] = [frame.left - 60, frame.right + 60];
   const y = (x) => (x2 === x1 ? y1 : y1 + ((x - x1) / (x2 - x1)) * (y2 - y1));

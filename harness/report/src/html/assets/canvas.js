@@ -79,12 +79,16 @@ export function strokeCross(context, x, y, r) {
   strokeLine(context, [x - r, y + r], [x + r, y - r]);
 }
 
-/** Truncates `text` to `maxWidth` pixels. Returns "" if too little would be left to read. */
-export function fitText(context, text, maxWidth) {
+/**
+ * Truncates `text` to `maxWidth` pixels, but keeps its last `tail` characters. Returns "" if too little
+ * would be left to read.
+ */
+export function fitText(context, text, maxWidth, tail = 0) {
   if (context.measureText(text).width <= maxWidth) return text;
+  const shorten = (length) => `${text.slice(0, length)}…${text.slice(text.length - tail)}`;
   let length = Math.min(text.length, Math.floor(maxWidth / 4));
-  while (length > 2 && context.measureText(`${text.slice(0, length)}…`).width > maxWidth) length -= 1;
-  return length > 2 ? `${text.slice(0, length)}…` : "";
+  while (length > 2 && context.measureText(shorten(length)).width > maxWidth) length -= 1;
+  return length > 2 ? shorten(length) : "";
 }
 
 /** Draws text. `halo` adds an outline in the background color, to keep it legible over lines. */

@@ -159,6 +159,7 @@ class Diagram {
       const messages = this.mask.reduce((sum, passes) => sum + passes, 0);
       const others = list.events.filter((event) => !isMessageEvent(run.events.kind[event])).length;
       this.searchSummary = `${pluralize(messages, "message")} and ${pluralize(others, "other event")} contain this text`;
+      if (view.settings.endpoint >= 0 || view.settings.type >= 0) this.searchSummary += " and pass the filters; other events may contain it too";
     }
     this.announce();
     if (!isFromUser) return;

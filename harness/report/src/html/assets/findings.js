@@ -53,7 +53,7 @@ export function mountFindings(run) {
       select(linkedAnomaly(link));
     });
     cause.querySelector(".jump").addEventListener("click", () => {
-      show(view.selection.anomaly);
+      if (view.selection.anomaly >= 0) show(view.selection.anomaly);
       revealTimeline();
     });
   }
@@ -72,7 +72,7 @@ export function mountFindings(run) {
   // A figure already shows the operations of its anomaly.
   for (const [index, anomaly] of run.report.anomalies.entries()) {
     const element = anomalyElement(index);
-    if (element && !element.querySelector("figure") && anomaly.operations?.length > 1) {
+    if (element && !element.querySelector("figure") && anomaly.operations?.length > 0) {
       element.append(operationList(run, anomaly, () => openInTimeline(run, index)));
     }
 
@@ -106,13 +106,16 @@ function revealTimeline() {
 function markSelectedAnomaly(run) {
   const index = view.selection.anomaly;
   const element = anomalyElement(index);
-  if (!element || element.classList.contains("current")) return;
+  for (const other of document.querySelectorAll(".cause.current, .cause .current")) other.classList.remove("current");
+  // Without a selection, the tab of anomalies keeps the last one.
+  if (!element) return;
 
   const links = [...document.querySelectorAll(`.cause a[href="#${element.id}"]`)];
   const cause = links[0].closest(".cause");
-  for (const other of document.querySelectorAll(".anomaly.current, .cause.current, .cause .current")) other.classList.remove("current");
+  const previous = document.querySelector(".anomaly.current");
+  previous?.classList.remove("current");
   for (const current of [element, cause, ...links]) current.classList.add("current");
 
-  element.closest("details")?.setAttribute("open", "");
+  if (element !== previous) element.closest("details")?.setAttribute("open", "");
   cause.querySelector(".jump").hidden = !isLocated(run, index);
 }

@@ -7,7 +7,7 @@
 
 import { canvasFont, color, fitText, onThemeChange, sizedContext, strokeCross, strokeLine, drawText } from "./canvas.js";
 import { build, drawLazily, tooltip } from "./dom.js";
-import { LEFT_MARGIN } from "./timeline.js";
+import { leftMargin, NAME_TAIL } from "./timeline.js";
 
 /** Minimum width of a strip in pixels. */
 const MIN_STRIP_PIXELS = 2;
@@ -47,7 +47,7 @@ export function cellGrid(container, label, read) {
   };
   const cellAt = (event) => {
     const box = host.getBoundingClientRect();
-    const strip = Math.floor((event.clientX - box.left - LEFT_MARGIN) / grid.cellWidth);
+    const strip = Math.floor((event.clientX - box.left - leftMargin) / grid.cellWidth);
     const row = Math.floor((event.clientY - box.top - grid.top) / grid.rowHeight);
     return row >= 0 && row < grid.rows.length && strip >= 0 && strip < grid.strips ? [row, strip] : null;
   };
@@ -92,7 +92,7 @@ export function cellGrid(container, label, read) {
 
 /** Returns `grid` with its dimensions added. A row has `strips` cells of `stripColumns` columns. */
 function layOutGrid(grid, width) {
-  const available = Math.max(100, width - LEFT_MARGIN - 2);
+  const available = Math.max(100, width - leftMargin - 2);
   const stripColumns = Math.max(1, Math.ceil((grid.columns * MIN_STRIP_PIXELS) / available));
   const strips = Math.ceil(grid.columns / stripColumns);
   const rowHeight = Math.max(4, Math.min(26, Math.floor(320 / grid.rows.length)));
@@ -101,7 +101,7 @@ function layOutGrid(grid, width) {
   return { ...grid, width, strips, stripColumns, rowHeight, cellWidth, top, height: top + grid.rows.length * rowHeight + 1 };
 }
 
-const cellOrigin = ({ cellWidth, rowHeight, top }, row, strip) => ({ x: LEFT_MARGIN + strip * cellWidth, y: top + row * rowHeight });
+const cellOrigin = ({ cellWidth, rowHeight, top }, row, strip) => ({ x: leftMargin + strip * cellWidth, y: top + row * rowHeight });
 
 /** Returns the column with the highest-ranked cell in a strip. */
 function topRankedColumn({ cell, columns, stripColumns }, row, strip) {
@@ -120,7 +120,7 @@ function drawGrid(context, grid, cursor) {
   let nextFree = -Infinity;
   rows.forEach((name, row) => {
     const y = top + (row + 0.5) * rowHeight;
-    if (y >= nextFree) drawText(context, fitText(context, name, LEFT_MARGIN - 10), LEFT_MARGIN - 6, y, { align: "right" });
+    if (y >= nextFree) drawText(context, fitText(context, name, leftMargin - 10, NAME_TAIL), leftMargin - 6, y, { align: "right" });
     if (y >= nextFree) nextFree = y + 12;
     for (let strip = 0; strip < strips; strip += 1) {
       drawCell(context, grid.cell(row, topRankedColumn(grid, row, strip)), { ...cellOrigin(grid, row, strip), width: cellWidth, height: rowHeight });
@@ -141,7 +141,7 @@ function drawColumnNames(context, { name, strips, stripColumns, cellWidth, top, 
   for (let strip = 0; strip < strips; strip += 1) {
     const text = fitText(context, name(strip * stripColumns), 60);
     const half = context.measureText(text).width / 2;
-    const x = LEFT_MARGIN + (strip + 0.5) * cellWidth;
+    const x = leftMargin + (strip + 0.5) * cellWidth;
     if (x - half < nextFree || x + half > width) continue;
 
     // A label that is wider than its column needs more distance to be told from the next.

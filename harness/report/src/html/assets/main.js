@@ -20,6 +20,7 @@ import { mountPropagation } from "./propagation.js";
 import { mountCopyButton, mountTabs, tabIds } from "./tabs.js";
 import { escapeText } from "./text.js";
 import { mountTopology } from "./topology.js";
+import { fitLeftMargin } from "./timeline.js";
 import { view } from "./view.js";
 
 const MIN_RELOAD_MS = 5000;
@@ -56,6 +57,7 @@ async function start() {
 
   for (const [id, hasData] of PLOTS) document.getElementById(id).hidden = !hasData(run);
   const plots = PLOTS.filter(([, hasData]) => hasData(run));
+  fitLeftMargin(run);
   mountTabs(run);
   mountFindings(run);
   showAnswer(run);

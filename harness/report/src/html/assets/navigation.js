@@ -24,8 +24,9 @@ const MAX_PATH_DURATIONS = 6;
 export function followValue(run, value, node = -1) {
   const anomalies = run.report.anomalies ?? [];
   const about = anomalies.map((_, index) => index).filter((index) => run.anomalyValue(index) === value);
-  const anomaly = about.find((index) => run.endpointIndex(anomalies[index].node) === node) ?? about[0];
-  if (anomaly !== undefined) view.select({ anomaly });
+  const anomaly = about.find((index) => run.endpointIndex(anomalies[index].node) === node) ?? about[0] ?? run.examples.find((example) => example.value === value)?.anomaly;
+  // A report lists only some of the lost values. Of several causes, none is known to explain the others.
+  if (anomaly !== undefined || (hasPaths(run) && run.report.causes.length > 1)) view.select({ anomaly: anomaly ?? -1 });
 
   if (hasPaths(run)) showPath(run, value, node, causeOf(run, anomaly));
   else if (anomaly !== undefined) showAnomaly(run, anomaly);

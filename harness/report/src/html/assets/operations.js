@@ -10,7 +10,7 @@ import { buildFigure } from "./chart.js";
 import { build, button } from "./dom.js";
 import { selectOperation } from "./navigation.js";
 import { pluralize, formatDuration, formatTime, escapeText, unescapeJson } from "./text.js";
-import { LEFT_MARGIN, visibleSpan, timeline } from "./timeline.js";
+import { leftMargin, visibleSpan, timeline } from "./timeline.js";
 import { view } from "./view.js";
 import { endpointName } from "./labels.js";
 
@@ -46,7 +46,7 @@ export function drawOperation(context, run, index, { x, y, width, height }) {
   context.font = canvasFont(10);
   const text = escapeText(f[fIndex[index]], 20);
   if (height < 8 || width < context.measureText(text).width + 10) return;
-  drawText(context, text, Math.max(x, LEFT_MARGIN) + 4, y + height / 2 + 0.5, { color: code === 0 ? "--bg" : "--fg", font: canvasFont(10) });
+  drawText(context, text, Math.max(x, leftMargin) + 4, y + height / 2 + 0.5, { color: code === 0 ? "--bg" : "--fg", font: canvasFont(10) });
 }
 
 function drawBar(context, { x, y, width, height }, outcome, name) {

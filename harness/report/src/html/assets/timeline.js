@@ -22,7 +22,16 @@ import { escapeText } from "./text.js";
 import { view } from "./view.js";
 
 /** Width of the label area of timelines and grids, in pixels. */
-export const LEFT_MARGIN = 66;
+export let leftMargin = 66;
+/** The number of characters at the end of a name that stay visible, because they tell nodes apart. */
+export const NAME_TAIL = 2;
+
+/** Widens the margin for the names of the nodes, within reason. Call this before any plot is mounted. */
+export function fitLeftMargin({ endpoints }) {
+  const lengths = endpoints.filter(({ role }) => role === "node").map(({ name }) => name.length);
+  leftMargin = Math.max(leftMargin, Math.min(8 * Math.max(...lengths) + 16, 130));
+}
+
 const [RIGHT_MARGIN, AXIS_HEIGHT, LANE_HEIGHT] = [14, 22, 15];
 /** A pointer that moves farther than this many pixels is dragging, not clicking. */
 const CLICK_TOLERANCE = 4;
@@ -37,8 +46,8 @@ export function makeFrame(axis, width, plotHeight, { from, to } = axis.viewport.
   const { lanes, milestoneMarks } = faultModel(run);
   const top = Math.max(lanes, Math.sign(milestoneMarks.length)) * LANE_HEIGHT + 5;
   const bottom = top + plotHeight;
-  const left = LEFT_MARGIN;
-  const right = Math.max(LEFT_MARGIN + 40, width - RIGHT_MARGIN);
+  const left = leftMargin;
+  const right = Math.max(leftMargin + 40, width - RIGHT_MARGIN);
   const scale = (right - left) / Math.max(1, to - from);
 
   const frame = {

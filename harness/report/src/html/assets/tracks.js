@@ -3,7 +3,7 @@
 import { canvasFont, color, fitText, hatch, strokeLine, drawText } from "./canvas.js";
 import { faultModel } from "./faults.js";
 import { escapeText } from "./text.js";
-import { visibleSpan } from "./timeline.js";
+import { NAME_TAIL, visibleSpan } from "./timeline.js";
 import { endpointName } from "./labels.js";
 
 /** Up to this many clients get separate tracks. */
@@ -163,7 +163,7 @@ export function drawTrackNames(context, { left, top }, { tracks }, focusedTrack)
     const lines = role === "adapter" && height >= 24 ? label.split(/(?=-[^-]*$)/) : [label];
     lines.forEach((line, row) => {
       const y = top + middle + 12 * row - 6 * (lines.length - 1);
-      drawText(context, fitText(context, line, left - 14), left - 8, y, { color: colorName, font, align: "right" });
+      drawText(context, fitText(context, line, left - 14, role === "node" ? NAME_TAIL : 0), left - 8, y, { color: colorName, font, align: "right" });
     });
     if (i === focusedTrack) context.fillRect(0, top + middle - 8, 4, 16);
   });
