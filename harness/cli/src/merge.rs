@@ -161,5 +161,5 @@ fn report_hunt(
     let mut results = Results::new(&suite.title, tests, &report.runs, None, merge.wall);
     results.exit_status = report.exit_status();
     results.set_shard_problems(&merge.problems);
-    hunt::publish(report, &results, spec, harness, runner)
+    hunt::publish(report, &[], &results, spec, harness, runner)
 }

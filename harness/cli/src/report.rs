@@ -1,7 +1,7 @@
 //! `swelkie report`: writes the HTML report of a stored run, or finds that of many runs.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
@@ -10,10 +10,12 @@ use swelkie::ExitStatus;
 use swelkie_protocol::Time;
 use swelkie_protocol::units::{short_duration, short_size};
 use swelkie_report::html::{self, HtmlOptions};
+use swelkie_report::page::without_links;
 use swelkie_report::render::REPORT;
 use swelkie_spec::parse;
 use swelkie_store::archive::Window;
 use swelkie_store::output::{OutputFile, OutputKind};
+use swelkie_store::regular_file;
 
 use super::error::{bail_usage, usage_error};
 use super::runs::{self, RunSelector};
@@ -79,13 +81,23 @@ impl ReportArguments {
 pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
     // The options that shape a report apply only to a single run.
     let window = arguments.window()?;
-    let needs_run = arguments.out.is_some() || window != HtmlOptions::default().window;
-    let path = match arguments.selection.page() {
-        Some(page) if !needs_run => {
-            print(&format!("{}\n", page.display()))?;
-            page
+    let is_whole = window == HtmlOptions::default().window;
+    let path = if is_whole
+        && arguments.out.is_none()
+        && let Some(page) = arguments.selection.page()
+    {
+        print(&format!("{}\n", page.display()))?;
+        page
+    } else if let Some(page) = arguments.selection.named_page() {
+        match &arguments.out {
+            Some(path) if is_whole => copy_page(&page, path)?,
+            _ => bail_usage!(
+                "--from, --to and --limit need a single run\n\
+                 help: leave them out, or name a run from `swelkie show --list --all`"
+            ),
         }
-        _ => write_report(arguments, window)?,
+    } else {
+        write_report(arguments, window)?
     };
 
     if arguments.open
@@ -94,6 +106,19 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
         eprintln!("{error:#}; open the file above manually");
     }
     Ok(ExitStatus::Success)
+}
+
+/// Copies the saved `page` of several runs to `path`, and prints and returns that path.
+fn copy_page(page: &Path, path: &Path) -> Result<PathBuf> {
+    let file = output::named("--out", path, OutputKind::Page)?;
+    let html = regular_file::read_to_string(page)
+        .map_err(|error| usage_error(error).context(format!("cannot read {}", page.display())))?;
+    file.write(without_links(&html))
+        .map_err(suggest_another_path)?;
+    if !file.is_stream() {
+        print(&format!("{}\n", path.display()))?;
+    }
+    Ok(path.to_owned())
 }
 
 /// Writes the report of the selected run, and prints and returns its path.

@@ -22,11 +22,11 @@ use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_checkers::Validity;
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
-use swelkie_report::page::Page;
+use swelkie_report::page::{JSON, Page};
 use swelkie_report::render::REPORT;
 use swelkie_report::summary::baseline::overview;
 use swelkie_report::summary::{SummaryWriter, safe};
-use swelkie_store::output::OutputFile;
+use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::report::SuiteTest;
 use swelkie_store::store;
 
@@ -392,11 +392,13 @@ impl<'a> Runner<'a> {
             }
         };
 
+        let json = || with_page(suite::json(results), page.as_deref());
+
         let has_passed = results.exit_status == ExitStatus::Success;
         if has_passed && self.arguments.quiet && !self.arguments.json {
             terminal::warn_all(&results.warnings());
         } else {
-            self.print(|| with_page(suite::json(results), page.as_deref()), write)?;
+            self.print(json, write)?;
         }
         self.reporter.finish(results.exit_status);
 
@@ -406,6 +408,7 @@ impl<'a> Runner<'a> {
             }
             slot.save(
                 |store| suite::page(results, store),
+                json,
                 write,
                 results.exit_status,
             );
@@ -432,12 +435,14 @@ impl<'a> Runner<'a> {
                 out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
             }
         };
-        self.print(|| with_page(ranking.json(), page.as_deref()), write)?;
+        let json = || with_page(ranking.json(), page.as_deref());
+        self.print(json, write)?;
         self.reporter.finish(ranking.results.exit_status);
 
         if let Some(slot) = slot {
             slot.save(
                 |store| ranking.page(store),
+                json,
                 write,
                 ranking.results.exit_status,
             );
@@ -496,10 +501,12 @@ impl<'a> PageSlot<'a> {
         self.directory.join(REPORT)
     }
 
-    /// Saves the page that `render` returns for the store, the output of `write`, and the exit status.
+    /// Saves the page that `render` returns for the store, the outputs of `json` and `write`, and the
+    /// exit status.
     pub(crate) fn save(
         self,
         render: impl FnOnce(&Path) -> Page,
+        json: impl FnOnce() -> Value,
         write: impl FnOnce(&mut SummaryWriter),
         status: ExitStatus,
     ) {
@@ -507,7 +514,10 @@ impl<'a> PageSlot<'a> {
         // only to reports that exist.
         signals::render_postponed();
         let printed = format_output(false, write);
-        if let Err(error) = render(self.store).save(&self.directory, &printed, status) {
+        let mut page = render(self.store);
+        page.attachments
+            .add(JSON, OutputKind::Baseline, format!("{:#}\n", json()));
+        if let Err(error) = page.save(&self.directory, &printed, status) {
             warn_about_page(self.store, &error);
         }
     }

@@ -15,7 +15,7 @@ use swelkie_store::report::{Cause, Report};
 
 use crate::advice;
 use crate::counterexample::{self, Cluster};
-use crate::page::{self, Badge, Page, PageKind};
+use crate::page::{self, Attachments, Badge, Page, PageKind};
 use crate::parts::{Block, Cell, Fact, Link, Mark, Medium, Section, Table, write_facts};
 use crate::show::timeline;
 use crate::summary::{SummaryWriter, warnings};
@@ -198,6 +198,7 @@ impl HuntSummary {
         };
         Page {
             kind: PageKind::Hunt,
+            attachments: Attachments::default(),
             badge: Some(self.badge(exit_status)),
             subject: format!("{} on {}", self.workload, self.target),
             headline: self.headline.clone(),

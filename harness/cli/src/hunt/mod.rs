@@ -18,7 +18,7 @@ use swelkie::suite::Results;
 use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::traced;
 use swelkie_report::ci;
-use swelkie_report::page::PageKind;
+use swelkie_report::page::{Attachments, Page, PageKind};
 use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
@@ -176,19 +176,25 @@ fn run_and_report(
     if arguments.flags.stress.count.is_some() && !arguments.runner.quiet {
         terminal::note("a hunt starts with a few simple runs, which --stress-count does not count");
     }
-    let report = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
+    let (report, announced) = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
 
     let mut results = runner.results(&report.runs);
     // Use the hunt's own exit status. Unlike a suite, a hunt can pass although some runs have no
     // verdict.
     results.exit_status = report.exit_status();
-    let status = publish(&report, &results, &spec, harness, runner)?;
+    let status = publish(&report, &announced, &results, &spec, harness, runner)?;
     crate::stale::warn_if_outdated([&spec]);
     Ok(status)
 }
 
-/// Executes the hunt of `spec`. A shard also records its results.
-fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Result<HuntReport> {
+/// Executes the hunt of `spec`. Also returns the directories of the runs that it has announced.
+/// A shard records its results.
+fn search(
+    hunt: &Hunt,
+    spec: &RunSpec,
+    runner: &mut Runner,
+    quiet: bool,
+) -> Result<(HuntReport, Vec<PathBuf>)> {
     let work = ShardResults::Hunt(Box::new(HuntShard {
         spec: spec.clone(),
         tests: hunt.tests().to_vec(),
@@ -199,11 +205,16 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Resu
     let observer = IncrementalFindings {
         progress: SearchProgress::new(quiet, &runner.signals),
         reporter: Mutex::new(&mut *runner.reporter),
+        announced: Mutex::default(),
         spec,
     };
     let result = hunt.run(&observer);
     observer.progress.clear();
     let report = result?;
+    let announced = observer
+        .announced
+        .into_inner()
+        .unwrap_or_else(PoisonError::into_inner);
 
     if let Some(mut record) = record {
         if let ShardResults::Hunt(shard) = &mut record.results {
@@ -211,13 +222,15 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Resu
         }
         runner.end_shard(record);
     }
-    Ok(report)
+    Ok((report, announced))
 }
 
 /// Writes each finding to the JUnit file before it is printed.
 struct IncrementalFindings<'a> {
     progress: SearchProgress<'a>,
     reporter: Mutex<&'a mut Reporter>,
+    /// The directories of the first runs of the findings.
+    announced: Mutex<Vec<PathBuf>>,
     spec: &'a RunSpec,
 }
 
@@ -229,6 +242,12 @@ impl Observer for IncrementalFindings<'_> {
             directory,
         } = event
         {
+            let mut announced = self
+                .announced
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            announced.extend(directory.map(Path::to_owned));
+
             let headline = match directory {
                 Some(directory) => format!("{cause}, stored in {}", directory.display()),
                 None => cause.to_owned(),
@@ -258,6 +277,7 @@ impl Observer for IncrementalFindings<'_> {
 /// Writes the CI reports, prints the results, and then renders the HTML. Returns the exit status.
 pub(crate) fn publish(
     report: &HuntReport,
+    announced: &[PathBuf],
     results: &Results,
     spec: &RunSpec,
     harness: &Harness,
@@ -286,20 +306,27 @@ pub(crate) fn publish(
             out.fact_unwrapped("report", &safe(&page.to_string_lossy()));
         }
     };
-    runner.print(
-        || with_page(output::json(results, report, &summary), page),
-        write,
-    )?;
+    let json = || with_page(output::json(results, report, &summary), page);
+    runner.print(json, write)?;
     runner.reporter.finish(results.exit_status);
 
     let store = spec.store();
-    let render = |store: &Path| summary.page(store, results.exit_status, results.wall);
+    let mut runs = Vec::from_iter(announced.iter().map(PathBuf::as_path));
+    runs.extend(report.runs.iter().filter_map(|run| run.directory()));
+    for finding in &report.findings {
+        runs.extend(finding.report.run.directory.as_deref());
+        runs.extend(finding.symptoms.values().map(PathBuf::as_path));
+    }
+    let render = |store: &Path| Page {
+        attachments: Attachments::of_runs(runs.into_iter()),
+        ..summary.page(store, results.exit_status, results.wall)
+    };
     match &directory {
         Ok(directory) => PageSlot {
             store,
             directory: directory.clone(),
         }
-        .save(render, write, results.exit_status),
+        .save(render, json, write, results.exit_status),
         Err(error) => warn_about_page(store, error),
     }
 

@@ -68,13 +68,15 @@ pub(super) fn run(
         for command in &commands {
             facts.push(Fact::command("compare", command));
         }
+        let (body, charts) = html::render_curves(&curves);
         let page = Page {
+            attachments: super::results::attach(charts),
             kind: PageKind::Experiment,
             badge: (!is_finished).then_some(Badge::Incomplete),
             subject: format!("The settings of {program} that reach all nodes"),
             headline: curves.iter().map(Curve::answer).join(" "),
             facts,
-            body: html::render_curves(&curves),
+            body,
         };
         let status = match &outcome {
             Ok(()) if is_finished => ExitStatus::Success,

@@ -6,10 +6,10 @@ use std::time::SystemTime;
 use anyhow::{Context as _, Result};
 use clap::Args;
 use swelkie::{ExitStatus, names};
-use swelkie_report::listing::{RunRow, table};
+use swelkie_report::listing::{self, RunRow, table};
 use swelkie_report::show::{self, Terminal};
 use swelkie_spec::Key;
-use swelkie_store::archive::{self, RunState};
+use swelkie_store::archive::RunState;
 
 use crate::error::{bail_usage, usage_error};
 use crate::{print, runs, terminal};
@@ -17,9 +17,9 @@ use crate::{print, runs, terminal};
 /// `--list` and its filters.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Listing runs")]
-#[group(requires = "list", conflicts_with_all = ["run", "all", "metrics", "follow_value", "node", "exit_status"])]
+#[group(requires = "list", conflicts_with_all = ["run", "metrics", "follow_value", "node", "exit_status"])]
 pub(crate) struct ListArguments {
-    /// List the stored runs, newest first
+    /// List the stored results, newest first, with one row for each suite, comparison or hunt
     #[arg(short, long)]
     pub list: bool,
     /// List only runs of this workload
@@ -28,7 +28,7 @@ pub(crate) struct ListArguments {
     /// List only runs with one of these comma-separated verdicts
     #[arg(long, value_delimiter = ',', value_parser = RunState::ALL.map(RunState::name))]
     verdict: Vec<String>,
-    /// List only the newest N runs
+    /// List only the newest N rows
     #[arg(short = 'n', long, value_name = "N")]
     limit: Option<usize>,
 }
@@ -47,17 +47,21 @@ impl ListArguments {
         Ok(())
     }
 
-    /// Reads the runs that match the filters. Each of the `names` ends in `workload/run`.
+    /// Reads the rows that match the filters. Each of the `names` ends in `workload/run`. With a filter
+    /// or `is_flat`, each run has its own row.
     #[expect(
         clippy::disallowed_methods,
         reason = "shows the age of runs and the elapsed time of runs in progress"
     )]
-    fn read_rows(&self, store: &Path, names: &[String]) -> Vec<RunRow> {
+    fn read_rows(&self, store: &Path, names: &[String], is_flat: bool) -> Vec<RunRow> {
         let now = SystemTime::now();
         let mut names = names.to_vec();
         names.retain(|name| self.matches_workload(name));
-        archive::newest_first(store, &names)
-            .map(|run| RunRow::new(&run, now))
+        let mut commands = Vec::new();
+        if !is_flat && self.workload.is_none() && self.verdict.is_empty() {
+            (commands, names) = listing::commands(store, &names, now);
+        }
+        listing::newest_first(store, commands, &names, now)
             .filter(|row| self.matches_verdict(row))
             .take(self.limit.unwrap_or(usize::MAX))
             .collect()
@@ -79,6 +83,7 @@ pub(crate) fn run(
     arguments: &ListArguments,
     store: &Path,
     json: bool,
+    all: bool,
     display: &Terminal,
 ) -> Result<ExitStatus> {
     arguments.check_workload(store)?;
@@ -92,7 +97,9 @@ pub(crate) fn run(
     let names = runs::run_names(store)
         .with_context(|| format!("cannot read {}", store.display()))
         .map_err(usage_error)?;
-    let rows = terminal::with_spinner("reading results", || arguments.read_rows(store, &names));
+    let rows = terminal::with_spinner("reading results", || {
+        arguments.read_rows(store, &names, json || all)
+    });
 
     let output = if json {
         super::json(&rows)?

@@ -4,18 +4,23 @@
 mod list;
 mod timeline;
 
+use std::io;
 use std::path::Path;
 
 use anyhow::Result;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
+use serde_json::Value;
 use swelkie::ExitStatus;
 use swelkie_analysis::histories;
+use swelkie_report::ci::escape_json_for_log;
+use swelkie_report::page::JSON;
 use swelkie_report::serve::printed_in;
 use swelkie_report::show::follow::{self, ValueTrace};
 use swelkie_report::show::{self, Terminal, metrics};
 use swelkie_report::summary::Detail;
 use swelkie_store::archive::Archive;
+use swelkie_store::regular_file;
 
 use super::error::{bail_usage, usage_error};
 use super::runs::RunSelector;
@@ -44,7 +49,7 @@ Examples:
 pub(crate) struct ShowArguments {
     #[command(flatten)]
     selection: RunSelector,
-    /// Show everything, instead of shortening long lists
+    /// Show everything, instead of shortening long lists. With --list, list every single run
     #[arg(long)]
     all: bool,
     /// Show every metric, or those that match a pattern such as 'broadcast.*' or latency
@@ -95,6 +100,7 @@ pub(crate) fn run(arguments: &ShowArguments) -> Result<ExitStatus> {
             &arguments.listing,
             &arguments.selection.store,
             arguments.json,
+            arguments.all,
             &display,
         );
     }
@@ -127,14 +133,13 @@ fn print_again(arguments: &ShowArguments, directory: &Path) -> Result<ExitStatus
     let (text, exit_status) =
         printed_in(directory).map_err(|error| usage_error(error).context(name.clone()))?;
 
-    let needs_run = arguments.json
-        || arguments.timeline.timeline
+    let needs_run = arguments.timeline.timeline
         || arguments.metrics.is_some()
         || arguments.follow_value.is_some();
     if needs_run {
         bail_usage!(
             "{name} has the results of several runs, but this option needs a single run\n\
-             help: leave the option out, or name a run from `swelkie show --list`"
+             help: leave the option out, or name a run from `swelkie show --list --all`"
         );
     }
     let status = match exit_status {
@@ -142,7 +147,26 @@ fn print_again(arguments: &ShowArguments, directory: &Path) -> Result<ExitStatus
         Some(status) => status,
         None => bail_usage!("{name} comes from an earlier release, which saved no exit status"),
     };
-    print(&text)?;
+    if !arguments.json {
+        print(&text)?;
+        return Ok(status);
+    }
+
+    let path = directory.join(JSON);
+    if !path.exists() {
+        bail_usage!(
+            "{name} has no JSON, because it is an experiment or comes from an earlier release\n\
+             help: an experiment has CSV files; for other results, run the command again"
+        );
+    }
+    let read = || {
+        Ok(serde_json::from_slice::<Value>(&regular_file::read(
+            &path,
+        )?)?)
+    };
+    let value =
+        read().map_err(|error: io::Error| usage_error(error).context(format!("{name}/{JSON}")))?;
+    print(&escape_json_for_log(&json(&value)?))?;
     Ok(status)
 }
 

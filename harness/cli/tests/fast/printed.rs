@@ -74,3 +74,70 @@ fn file_of_the_user_with_the_same_name_is_not_replaced() {
     assert_eq!(project.run("lab tiny.toml").status, 254);
     assert_eq!(project.read("store/lab/tiny/printed.txt"), "my notes");
 }
+
+#[test]
+fn data_is_saved_beside_the_page() {
+    let project = Project::new();
+    let printed = project
+        .run(&format!("{COMPARE} --json --csv mine.csv"))
+        .json();
+    assert_eq!(project.run("show suite/compare-1 --json").json(), printed);
+    assert_eq!(
+        project.read("store/suite/compare-1/table.csv"),
+        project.read("mine.csv")
+    );
+
+    let page = project.read("store/suite/compare-1/report.html");
+    let chart = project.read("store/suite/compare-1/reliability-against-cost.svg");
+    roxmltree::Document::parse(&chart).unwrap();
+    assert!(page.contains(&chart) && page.contains(r#"href="reliability-against-cost.svg""#));
+
+    assert_eq!(
+        project.run("report suite/compare-1 --out copy.html").status,
+        0
+    );
+    let copy = project.read("copy.html");
+    assert!(copy.contains(&chart) && !copy.contains(".svg\"") && !copy.contains("href=\"../"));
+
+    fs::remove_file(project.path("store/suite/compare-1/output.json")).unwrap();
+    let earlier = project.run("show suite/compare-1 --json");
+    assert!(
+        earlier.status == 254 && earlier.stderr.contains("earlier release"),
+        "{earlier}"
+    );
+}
+
+#[test]
+fn list_has_one_row_for_each_command() {
+    let project = Project::new();
+    project.run("test -w echo --builtin echo --sim --time-limit 1");
+    project.run(
+        "compare --builtin hub --vary down=100ms,200ms,900ms --node-count 3 --time-limit 1 \
+         --seed 1 --assert broadcast.propagation.time-to-all.max<600ms",
+    );
+    project.run("hunt -w broadcast --builtin broken-never-gossip --stress-count 1 --seed 1");
+
+    let kinds = |options: &str| -> Vec<String> {
+        let list = project.run(&format!("show --list {options}")).stdout;
+        let rows = list.lines().skip(2).filter(|line| !line.starts_with(' '));
+        rows.map(|row| row.split('/').next().unwrap().to_owned())
+            .collect()
+    };
+    assert_eq!(kinds(""), ["hunt", "suite", "echo"]);
+    assert_eq!(kinds("--limit 2"), ["hunt", "suite"]);
+    let list = project.run("show --list").stdout;
+    assert!(
+        list.contains("hub, down=100ms…900ms: The choice is hub:down=200ms"),
+        "{list}"
+    );
+
+    let runs = project
+        .run("show --list --json")
+        .json()
+        .as_array()
+        .unwrap()
+        .len();
+    assert!(runs > 12);
+    assert_eq!(kinds("--all").len(), runs);
+    assert_eq!(kinds("--workload broadcast").len(), runs - 1);
+}

@@ -802,7 +802,7 @@ fn valid_runs_of_a_test_that_expects_a_failure_are_kept_and_marked() {
     ] {
         assert!(page.contains(link), "{page}");
     }
-    let list = project.run("show --list").stdout;
+    let list = project.run("show --list --all").stdout;
     assert_eq!(list.matches("INVALID (expected)").count(), 1, "{list}");
     assert_eq!(list.matches("valid (unexpected)").count(), 2, "{list}");
 }

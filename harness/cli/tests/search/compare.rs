@@ -137,7 +137,7 @@ fn answer_and_rings(options: &str) -> (String, Vec<usize>) {
     let (answer, _) = comparison.stdout.split_once("\n\n").unwrap();
     let page = project.read(comparison.fact("report"));
     let charts = page.split("<figure>").skip(1);
-    let rings = charts.map(|chart| chart.matches(r#" r="5""#).count());
+    let rings = charts.map(|chart| chart.matches(r#" r="15""#).count());
     (answer.replace("\n  ", " "), rings.collect())
 }
 
@@ -500,8 +500,8 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
         "5 nodes, grid topology, 100ms latency",
         "% of values that reached all nodes",
         "\nflood\n</text>",
-        ">flood</li>",
-        ">sample:fanout=1,among=others (ignores topology)</li>",
+        ">flood</text>",
+        ">sample:fanout=1,among=others (ignores</text>",
         "median time to all nodes in ms",
         "<table ",
         "report.html\">sample:<wbr>fanout=1,<wbr>among=others</a>",

@@ -35,8 +35,8 @@ fn each_network_has_its_own_choice() {
     let cost = page.split("<figure>").nth(1).unwrap();
     for text in [
         "\nlatency in ms\n",
-        ">hub:down=900ms</li>",
-        ">ruled out</li>",
+        ">hub:down=900ms</text>",
+        ">ruled out</text>",
     ] {
         assert!(cost.contains(text), "{text}: {cost}");
     }
@@ -122,7 +122,7 @@ fn results_are_those_of_separate_comparisons_and_of_merged_shards() {
     let merged = project.run("merge --json").json();
     assert_eq!(merged["nodes"], together["nodes"]);
     let page = project.read(merged["run"]["report"].as_str().unwrap());
-    assert!(page.contains("<figcaption>Cost (loss 30%)<"), "{page}");
+    assert!(page.contains(">Cost (loss 30%)<"), "{page}");
 }
 
 #[test]

@@ -357,7 +357,7 @@ fn chart_has_the_longest_parameter_on_its_axis_and_a_line_for_each_other_setting
     ] {
         assert!(cost.contains(text), "{text}: {cost}");
     }
-    assert!(page.contains("<figcaption>Reliability<"), "{page}");
+    assert!(page.contains(">Reliability<"), "{page}");
 }
 
 #[test]

@@ -28,7 +28,7 @@ use super::data::ReportData;
 use super::findings::{self, Findings};
 use super::metrics;
 use crate::counterexample::Cluster;
-use crate::page::{self, Additions, Badge, Page, PageKind, safe_line};
+use crate::page::{self, Additions, Attachments, Badge, Page, PageKind, safe_line};
 use crate::parts::{Fact, render_facts};
 use crate::show::timeline;
 use crate::summary::{
@@ -70,6 +70,7 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
 
     let page = Page {
         kind: PageKind::Run,
+        attachments: Attachments::default(),
         badge: Some(data.badge),
         subject: format!("{} on {}", report.spec.workload(), report.spec.target()),
         headline: report.headline.clone(),
@@ -215,6 +216,7 @@ pub(super) fn render_history(
 
     let page = Page {
         kind: PageKind::History,
+        attachments: Attachments::default(),
         badge: Some(Badge::for_validity(verdict.validity)),
         subject: format!("{workload} {source}"),
         headline: swelkie_analysis::check::headline(workload, verdict),

@@ -1,8 +1,11 @@
 //! The table of runs in a store, for the terminal and the web server. The current time is a
 //! parameter, so the output is deterministic.
 
+mod rows;
+
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
@@ -15,15 +18,18 @@ use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::archive::{RunState, StoredRun};
 use swelkie_store::report::{Report, SuiteTest};
 
+use crate::page::{Badge, PageEntry};
 use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
 
-/// Maximum length of a target's file name, of the name of a suite or a test, and of the error of an
-/// unreadable run.
+pub use rows::{commands, newest_first};
+
+/// Maximum length of a target's file name, of the name of a suite or a test, and of the answer of a
+/// command or the error of an unreadable run.
 const MAX_TARGET_CHARS: usize = 32;
 const MAX_NAME_CHARS: usize = 40;
-const MAX_ERROR_CHARS: usize = 300;
+const MAX_HEADLINE_CHARS: usize = 300;
 
-/// One row of the table: the key facts of a run.
+/// One row of the table: the key facts of a run, or of a command that has saved a page.
 #[derive(Clone, Debug, Serialize)]
 pub struct RunRow {
     /// The path of the run relative to the store.
@@ -62,6 +68,12 @@ pub struct RunRow {
     pub msgs_per_op: Option<f64>,
     /// `true` if `msgs_per_op` is only a lower bound.
     pub still_sending: bool,
+    /// The page of a command. Its badge takes the place of `verdict`, and its end that of the start.
+    #[serde(skip)]
+    pub(crate) page: Option<PageEntry>,
+    /// The exact time by which the rows are ordered.
+    #[serde(skip)]
+    time: Option<SystemTime>,
 }
 
 /// The parameters of a run that appear in a [`RunRow`].
@@ -85,10 +97,21 @@ impl RunRow {
     /// Creates the row for a stored run. `now` determines its age.
     #[must_use]
     pub fn new(entry: &StoredRun, now: SystemTime) -> RunRow {
-        let mut row = RunRow {
-            name: entry.name.clone(),
-            directory: entry.directory.display().to_string(),
-            verdict: entry.state(),
+        let mut row = RunRow::empty(entry.name.clone(), &entry.directory, entry.state());
+        match &entry.archive {
+            Ok(archive) => row.add_report(&archive.report, now),
+            Err(error) => row.headline = error.to_string(),
+        }
+        row
+    }
+
+    fn empty(name: String, directory: &Path, verdict: RunState) -> RunRow {
+        RunRow {
+            name,
+            directory: directory.display().to_string(),
+            verdict,
+            page: None,
+            time: None,
             headline: String::new(),
             skipped: None,
             exit_status: None,
@@ -102,12 +125,7 @@ impl RunRow {
             operations: None,
             msgs_per_op: None,
             still_sending: false,
-        };
-        match &entry.archive {
-            Ok(archive) => row.add_report(&archive.report, now),
-            Err(error) => row.headline = error.to_string(),
         }
-        row
     }
 
     /// Returns a remark on the verdict, if the run's suite does not take it at face value.
@@ -131,6 +149,9 @@ impl RunRow {
 
         if let Ok(start) = humantime::parse_rfc3339(&report.run.started) {
             self.started = Some(report.run.started.clone());
+            self.time = Some(
+                start + Duration::from_nanos(report.run.started_subsec_ns.unwrap_or(0).into()),
+            );
             self.age_s = now.duration_since(start).ok().map(|age| age.as_secs_f64());
         }
         self.duration_s = match self.verdict {
@@ -319,7 +340,12 @@ impl Column {
 }
 
 fn format_verdict(run: &RunRow) -> String {
-    let label = state_label(run.verdict);
+    let label = match run.page.as_ref().map(|page| page.badge) {
+        None => state_label(run.verdict),
+        Some(Some(Badge::Failed)) => "FAILED".to_owned(),
+        Some(Some(badge)) => badge.label().to_lowercase(),
+        Some(None) => String::new(),
+    };
     match run.remark() {
         Some(remark) => format!("{label} {remark}"),
         None => label,
@@ -383,7 +409,7 @@ fn format_age(seconds: f64) -> String {
 }
 
 /// Formats an RFC 3339 timestamp as `2026-11-22 12:18:54`.
-pub(crate) fn format_start(started: &str) -> String {
+fn format_start(started: &str) -> String {
     safe(started.trim_end_matches('Z')).replace('T', " ")
 }
 
@@ -394,7 +420,7 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
     /// The headings, and the rule below them.
     const HEADER_LINES: usize = 2;
 
-    let mut out = SummaryWriter::new(color);
+    let mut out = SummaryWriter::new(color).with_width(width.unwrap_or(usize::MAX));
     let text = fit_table(runs, width.unwrap_or(usize::MAX));
     let mut lines = text.lines();
     for line in lines.by_ref().take(HEADER_LINES) {
@@ -402,6 +428,12 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
     }
     for (line, run) in lines.zip(runs) {
         out.line(&paint_verdict(&out, line, run));
+        if run.page.is_some() {
+            out.wrapped(
+                &format!("  {}", excerpt(&run.headline, MAX_HEADLINE_CHARS)),
+                2,
+            );
+        }
     }
 
     let unreadable: Vec<&RunRow> = runs
@@ -412,7 +444,7 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
         out.blank_line();
     }
     for run in unreadable {
-        let reason = excerpt(run.headline.as_bytes(), MAX_ERROR_CHARS);
+        let reason = excerpt(run.headline.as_bytes(), MAX_HEADLINE_CHARS);
         out.line(&format!("unreadable: {reason}"));
     }
     out.into_text()
@@ -453,9 +485,10 @@ fn format_table(runs: &[RunRow], columns: &[Column]) -> String {
 }
 
 fn style(run: &RunRow) -> anstyle::Style {
+    let badge = run.page.as_ref().and_then(|page| page.badge);
     match run.verdict {
-        _ if run.as_expected == Some(true) => GOOD,
-        _ if run.as_expected == Some(false) => BAD,
+        _ if run.as_expected == Some(true) || badge == Some(Badge::Passed) => GOOD,
+        _ if run.as_expected == Some(false) || badge == Some(Badge::Failed) => BAD,
         RunState::Valid => GOOD,
         RunState::Invalid | RunState::NotRun | RunState::Unreadable => BAD,
         RunState::Unknown | RunState::Killed | RunState::InProgress => HINT,

@@ -83,7 +83,7 @@ impl Badge {
         }
     }
 
-    pub(super) fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Badge::Valid => "Valid",
             Badge::Invalid => "Invalid",

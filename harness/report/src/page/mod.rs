@@ -5,6 +5,7 @@
 //! escapes markup. Callers escape control characters in the body, and this module does so in the
 //! header.
 
+mod attachments;
 mod badge;
 mod entry;
 
@@ -21,6 +22,8 @@ use swelkie_store::output::{OutputFile, OutputKind};
 
 use crate::parts::{Fact, render_facts};
 
+pub(crate) use attachments::RUNS;
+pub use attachments::{Attachments, JSON, without_links};
 pub use badge::Badge;
 pub(crate) use entry::PageEntry;
 
@@ -121,6 +124,8 @@ pub struct Page {
     pub facts: Vec<Fact>,
     /// The content below the header.
     pub body: Html,
+    /// The files that [`Page::save`] writes beside the page.
+    pub attachments: Attachments,
 }
 
 /// The parts that a page with a script adds to the frame.
@@ -158,7 +163,8 @@ impl Page {
         let [page, entry, text] = self.kind.files(directory)?;
         text.write(format!("{}\n{printed}", OutputKind::PRINTED_HEADING))?;
         page.write(self.render())?;
-        entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)
+        entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)?;
+        self.attachments.save(directory)
     }
 
     pub(crate) fn render_with(&self, additions: &Additions) -> String {
@@ -219,6 +225,7 @@ impl Page {
             @for line in further.lines() { p.prose.headline { (with_code(&safe_line(line))) } }
             @if is_experiment { p.prose.headline { (with_code(&safe_line(&self.headline))) } }
             (render_facts(&self.facts))
+            (self.attachments.links())
         }
     }
 }

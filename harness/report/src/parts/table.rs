@@ -33,6 +33,8 @@ pub struct Table {
     pub label_columns: usize,
     /// The width at which a terminal wraps the first column.
     pub name_width: usize,
+    /// The indices of the rows above which a page draws a rule.
+    pub group_starts: Vec<usize>,
     /// The explanations below the table.
     pub notes: Vec<String>,
 }
@@ -54,6 +56,7 @@ impl Table {
             text_columns: used.partition_point(|&column| column < texts.len()),
             label_columns: 1,
             name_width: NAME_WIDTH,
+            group_starts: Vec::new(),
             notes: Vec::new(),
         }
     }
@@ -131,8 +134,8 @@ impl Table {
                         th.number[column >= self.text_columns] scope="col" { (safe_line(&one_line(title))) }
                     }
                 } }
-                tbody { @for row in &self.rows {
-                    tr.failed[row.iter().any(|cell| cell.mark == Mark::Failed)] {
+                tbody { @for (index, row) in self.rows.iter().enumerate() {
+                    tr.failed[row.iter().any(|cell| cell.mark == Mark::Failed)] data-first[self.group_starts.contains(&index)] {
                         @for (column, cell) in row.iter().enumerate() {
                             td.number[column >= self.text_columns] data-mark=[cell.mark.class()] { (cell.render(store)) }
                         }

@@ -1,4 +1,4 @@
-//! The start page: the suites, hunts and experiments of a store, and the table of its runs.
+//! The start page: the table of the results in a store.
 //!
 //! Each row has an `id`, by which `serve.js` finds it again when it updates the page.
 
@@ -11,11 +11,10 @@ use maud::{Html, html};
 use swelkie_protocol::text::excerpt;
 use swelkie_store::archive::{self, RunState};
 
-use super::pages::{self, MAX_TEXT_CHARS, display_path, path_url, run_url};
+use super::pages::{self, MAX_TEXT_CHARS, run_url};
 use super::path::parameter;
-use super::saved::{self, SavedPage};
-use crate::listing::{Column, RunRow, format_start, state_label};
-use crate::page::{self, Badge, Page, PageKind};
+use crate::listing::{self, Column, RunRow, state_label};
+use crate::page::{self, Attachments, Badge, Page, PageEntry, PageKind};
 use crate::render::REPORT;
 
 const RUNS_PER_PAGE: usize = 100;
@@ -84,10 +83,10 @@ impl Query {
     }
 
     /// Returns `true` if the verdict of a saved page corresponds to the one that runs are filtered by.
-    fn selects(self, page: &SavedPage) -> bool {
+    fn selects(self, page: &PageEntry) -> bool {
         // A comparison and an experiment have no badge unless something has gone wrong with them.
-        let by_status = page.entry.exit_status.map(Badge::for_exit_status);
-        let mut badges = page.entry.badge.into_iter().chain(by_status);
+        let by_status = page.exit_status.map(Badge::for_exit_status);
+        let mut badges = page.badge.into_iter().chain(by_status);
         self.verdict.is_none_or(|verdict| {
             badges.any(|badge| match badge {
                 Badge::Valid | Badge::Passed => verdict == RunState::Valid,
@@ -101,6 +100,9 @@ impl Query {
     /// Returns `true` if `run` has the verdict that runs are filtered by. A valid run that should have
     /// been invalid has failed its test, so it is found among the invalid runs too.
     fn selects_run(self, run: &RunRow) -> bool {
+        if let Some(page) = &run.page {
+            return self.selects(page);
+        }
         let has_failed = run.verdict == RunState::Valid && run.as_expected == Some(false);
         self.verdict.is_none_or(|verdict| {
             verdict == run.verdict || (has_failed && verdict == RunState::Invalid)
@@ -109,9 +111,14 @@ impl Query {
 
     /// Reads the runs of this page from the `names` in `store`, and the first run of the next page.
     fn read_runs(self, store: &Path, names: &[String], now: SystemTime) -> Vec<RunRow> {
-        let matching = archive::newest_first(store, names)
-            .map(|run| RunRow::new(&run, now))
-            .filter(|run| self.selects_run(run));
+        let (commands, others) = listing::commands(store, names, now);
+        let names = if self.verdict.is_some() {
+            names
+        } else {
+            &others
+        };
+        let matching =
+            listing::newest_first(store, commands, names, now).filter(|run| self.selects_run(run));
         let Some(order) = self.order else {
             // In this order, the runs on later pages need not be opened.
             return matching.skip(self.skip).take(RUNS_PER_PAGE + 1).collect();
@@ -136,14 +143,8 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
     });
     runs.truncate(RUNS_PER_PAGE);
 
-    let mut saved_pages = Vec::new();
-    if query.skip == 0 {
-        saved_pages = saved::list(store)?;
-        saved_pages.retain(|page| query.selects(page));
-    }
-
     let run_list = html! {
-        @if names.is_empty() {
+        @if names.is_empty() && runs.is_empty() {
             (empty_store(store))
         } @else if runs.is_empty() {
             p { "No runs match. " a href="/" { "Show all runs" } }
@@ -155,15 +156,12 @@ pub(super) fn render(store: &Path, query: Query, now: SystemTime) -> io::Result<
     let body = html! {
         div #live {
             (verdict_filters(query))
-            @if !saved_pages.is_empty() {
-                @let table = saved_page_table(&saved_pages);
-                (page::section("pages", "Suites, hunts and experiments", table))
-            }
-            (page::section("runs", "Runs", run_list))
+            section #runs aria-label="Results" { (run_list) }
         }
     };
     Ok(pages::render(&Page {
         kind: PageKind::Store,
+        attachments: Attachments::default(),
         badge: None,
         subject: store.to_string_lossy().into_owned(),
         headline: "Results".to_owned(),
@@ -185,39 +183,6 @@ fn empty_store(store: &Path) -> Html {
         p {
             "Start a run with " code { "swelkie test" } ", or choose another directory with "
             code { "swelkie serve --store DIR" } "."
-        }
-    }
-}
-
-fn saved_page_table(pages: &[SavedPage]) -> Html {
-    html! {
-        div.scroll {
-            table.unwrapped {
-                thead {
-                    tr { th { "result" } th { "verdict" } th { "kind" } th { "saved (UTC)" } th { "files" } }
-                }
-                tbody { @for page in pages { (saved_page_row(page)) } }
-            }
-        }
-    }
-}
-
-fn saved_page_row(page: &SavedPage) -> Html {
-    let entry = &page.entry;
-    let url = path_url(&page.directory);
-    let saved = humantime::format_rfc3339_seconds(page.modified).to_string();
-
-    html! {
-        tr id=(url) {
-            td.prose {
-                a href={ (url) "/" (entry.kind.file_name()) } { (excerpt(&entry.subject, MAX_TEXT_CHARS)) }
-                br;
-                span.muted { (excerpt(&entry.headline, MAX_TEXT_CHARS)) }
-            }
-            td { @if let Some(badge) = entry.badge { (badge.render()) } }
-            td { (entry.kind.label()) }
-            td { (format_start(&saved)) }
-            td { a href=(url) { (display_path(&page.directory)) } }
         }
     }
 }
@@ -287,8 +252,9 @@ fn cell(run: &RunRow, column: Column) -> Html {
     match column {
         Column::Run => {
             // The run's own page shows its progress, or the reason why it is unreadable.
-            let url = match run.verdict {
-                RunState::InProgress | RunState::Unreadable => run_url(run),
+            let url = match (&run.page, run.verdict) {
+                (Some(page), _) => format!("{}/{}", run_url(run), page.kind.file_name()),
+                (_, RunState::InProgress | RunState::Unreadable) => run_url(run),
                 _ => format!("{}/{REPORT}", run_url(run)),
             };
             html! {
@@ -300,6 +266,9 @@ fn cell(run: &RunRow, column: Column) -> Html {
                 }
             }
         }
+        Column::Verdict if let Some(page) = &run.page => html! {
+            td { @if let Some(badge) = page.badge { (badge.render()) } }
+        },
         Column::Verdict => html! {
             td.expected[run.as_expected == Some(true)].unexpected[run.as_expected == Some(false)] {
                 @match pages::badge(run.verdict) {

@@ -19,7 +19,7 @@ mod pages;
 mod path;
 mod response;
 mod routes;
-mod saved;
+pub(crate) mod saved;
 mod token;
 
 use std::convert::Infallible;

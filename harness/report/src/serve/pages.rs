@@ -15,7 +15,7 @@ use swelkie_store::archive::RunState;
 use super::files::ServedFiles;
 use super::saved::SavedPage;
 use crate::listing::RunRow;
-use crate::page::{self, Additions, Badge, Page, PageKind, encode_path};
+use crate::page::{self, Additions, Attachments, Badge, Page, PageKind, encode_path};
 
 /// The script of every page.
 pub(super) const SCRIPT: &str = include_str!("serve.js");
@@ -60,6 +60,7 @@ pub(super) fn error(status: StatusCode, text: &str) -> String {
     let login_id = (status == StatusCode::FORBIDDEN).then_some("login");
     render(&Page {
         kind: PageKind::Store,
+        attachments: Attachments::default(),
         badge: None,
         subject: format!("error {}", status.as_u16()),
         headline: status.canonical_reason().unwrap_or("Error").to_owned(),
@@ -110,6 +111,7 @@ pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> 
     };
     render(&Page {
         kind: PageKind::Run,
+        attachments: Attachments::default(),
         badge: badge(run.verdict).or(is_running.then_some(Badge::Running)),
         subject: run.name.clone(),
         headline: run.headline.clone(),
@@ -122,6 +124,7 @@ pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> 
 pub(super) fn saved_page_files(page: &SavedPage, files: &ServedFiles) -> String {
     render(&Page {
         kind: page.entry.kind,
+        attachments: Attachments::default(),
         badge: page.entry.badge,
         subject: page.entry.subject.clone(),
         headline: page.entry.headline.clone(),

@@ -11,13 +11,13 @@ use swelkie_protocol::text::printable;
 use swelkie_store::{ExitStatus, archive};
 
 use super::files;
-use crate::page::{PRINTED, PageEntry};
+use crate::page::{PRINTED, PageEntry, RUNS};
 
 /// Only this much of a `page.json` is read, because a node could have written the file.
 const MAX_ENTRY_BYTES: u64 = 64 << 10;
 
 /// A page that [`Page::save`](crate::page::Page::save) wrote.
-pub(super) struct SavedPage {
+pub(crate) struct SavedPage {
     /// The path components of its directory, relative to the store.
     pub directory: Vec<OsString>,
     pub entry: PageEntry,
@@ -42,10 +42,20 @@ impl SavedPage {
             modified,
         })
     }
+
+    /// Returns the names of the runs that the page's command has stored, if it has recorded them.
+    pub(crate) fn runs(&self, store: &Path) -> Vec<String> {
+        let path = [&self.directory[..], &[RUNS.into()]].concat();
+        let text = files::open(store, &path).and_then(io::read_to_string);
+        text.unwrap_or_default()
+            .lines()
+            .map(str::to_owned)
+            .collect()
+    }
 }
 
 /// Returns the readable pages in `store`, newest first.
-pub(super) fn list(store: &Path) -> io::Result<Vec<SavedPage>> {
+pub(crate) fn list(store: &Path) -> io::Result<Vec<SavedPage>> {
     let mut pages = Vec::new();
     for directory in archive::directories_with(store, PageEntry::FILE)? {
         if let Ok(page) = SavedPage::open(store, &directory.map(OsString::from)) {

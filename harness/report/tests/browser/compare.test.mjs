@@ -25,8 +25,9 @@ test("page of a comparison shows all columns, and gives each contender one color
     // No value of the worst contender arrives, so only the first chart has it.
     const [first, second] = await page
       .locator("figure")
-      .evaluateAll((figures) => figures.map((figure) => Array.from(figure.querySelectorAll("li[style]"), (item) => `${item.textContent} ${item.getAttribute("style")}`)));
+      .evaluateAll((figures) => figures.map((figure) => Array.from(figure.querySelectorAll(".symbol")).filter((dot) => dot.textContent === "●").map((dot) => `${dot.nextSibling.textContent} ${dot.getAttribute("fill")}`)));
     assert.deepEqual([first.length, second.length], [4, 3]);
+    assert.match(await page.locator("figure").last().textContent(), /not shown: /);
     for (const entry of second) assert.ok(first.includes(entry), entry);
   });
 });
@@ -77,7 +78,7 @@ test("chart of 30 contenders has a tooltip on every point, and no labels that ov
     const names = tooltips.flatMap((text) => text.split("\n")).map((line) => line.split(": ")[0]);
     assert.deepEqual([tooltips.length, new Set(names).size], [30, 30]);
 
-    const labels = await chart.locator("text", { hasText: "flow=" }).evaluateAll((texts) => texts.map((text) => text.getBoundingClientRect().toJSON()));
+    const labels = await chart.locator("[role=img] text", { hasText: "flow=" }).evaluateAll((texts) => texts.map((text) => text.getBoundingClientRect().toJSON()));
     assert.ok(labels.length > 0);
     for (const [index, a] of labels.entries()) {
       for (const b of labels.slice(index + 1)) {

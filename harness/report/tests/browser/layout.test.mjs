@@ -148,6 +148,8 @@ async function assertLayout(page, name) {
 test("pages with long tables have no overlaps, covered links or sideways scrolling", { timeout: 900000 }, async (context) => {
   const store = scratch();
   const fileUrl = (path) => pathToFileURL(path).href;
+  // Without a page, each run has its own row in the list.
+  runSwelkie(["test", "-w", "broadcast", "--builtin", "broken-never-gossip", "--sim", "--time-limit", "2", "--seed", "1", "--stress-count", "30", "--no-report", "--store", store], 1);
   const urls = {
     sweep: fileUrl(createSweep(store)),
     suite: fileUrl(createSuite(store)),

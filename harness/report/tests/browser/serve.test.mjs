@@ -65,7 +65,8 @@ test("links lead from the index through a hunt to its run", SLOW, async (context
   const indexColor = await mastheadColor();
   assert.notEqual(indexColor, "rgba(0, 0, 0, 0)");
 
-  await page.locator("#pages").getByRole("link", { name: "broadcast on flood" }).click();
+  assert.equal(await page.locator("#runs tbody tr").count(), 1);
+  await page.locator("#runs tr", { hasText: "broadcast on flood" }).getByRole("link", { name: "hunt/1-1" }).click();
   await page.locator(".masthead", { hasText: "hunt" }).waitFor();
   assert.match(await page.locator("header dl").innerText(), /workload\s+broadcast\s+program\s+flood/);
   assert.equal(await mastheadColor(), indexColor);
@@ -187,17 +188,16 @@ test("rows name their test and the faults that occurred, and a skipped run keeps
   runSwelkie(["suite", path("nightly.toml"), "--fail-fast", "--jobs", "2", "--store", path("store")], 1);
 
   const page = await logIn(context, path("store"));
-  await page.getByRole("link", { name: "suite: test" }).click();
-  await page.locator("th[aria-sort=ascending]").waitFor();
-  assert.deepEqual(await column(page, "suite: test"), ["nightly: first", "nightly: second"]);
-  assert.deepEqual(await column(page, "verdict"), ["✗ Invalid", "✗ Invalid (skipped)"]);
-  assert.deepEqual(await column(page, "faults"), ["1 pause", "none"]);
-  await saveScreenshot(page, "serve-list");
-
   await page.getByRole("link", { name: "INVALID", exact: true }).click();
   await page.locator("nav.filters [aria-current]", { hasText: "INVALID" }).waitFor();
-  assert.deepEqual(await column(page, "suite: test"), ["nightly: first", "nightly: second"]);
-  await page.getByRole("link", { name: "files", exact: true }).last().click();
+  await page.getByRole("link", { name: "suite: test" }).click();
+  await page.locator("th[aria-sort=ascending]").waitFor();
+  assert.deepEqual(await column(page, "suite: test"), ["nightly: first", "nightly: second", ""]);
+  assert.deepEqual(await column(page, "verdict"), ["✗ Invalid", "✗ Invalid (skipped)", "✗ Failed"]);
+  assert.deepEqual(await column(page, "faults"), ["1 pause", "none", ""]);
+  await saveScreenshot(page, "serve-list");
+
+  await page.getByRole("link", { name: "files", exact: true }).nth(1).click();
   await page.getByText("Skipped in the overall result: an earlier run failed").waitFor();
   assert.equal(await textOf(page, "h1 .verdict"), "✗ Invalid");
 
@@ -261,10 +261,9 @@ test("filter finds a failed suite, and a long table keeps its headings and its p
   const page = await logIn(context, store);
   await page.getByRole("link", { name: "valid", exact: true }).click();
   await page.getByText("No runs match").waitFor();
-  assert.equal(await page.locator("#pages").count(), 0);
 
   await page.getByRole("link", { name: "INVALID", exact: true }).click();
-  await page.locator("#pages").getByRole("link", { name: "ci", exact: true }).waitFor();
+  await page.getByRole("link", { name: "suite/ci-1" }).waitFor();
   const link = page.locator("#runs td a").last();
   await link.scrollIntoViewIfNeeded();
   const bar = await page.locator("nav.bar").boundingBox();

@@ -22,6 +22,8 @@ pub enum OutputKind {
     Baseline,
     /// The table of `swelkie compare --csv`.
     Comparison,
+    /// A chart in an SVG file.
+    Chart,
     /// The lab's `metrics.csv`.
     Metrics,
     /// The lab's `thresholds.csv`.
@@ -60,6 +62,9 @@ impl OutputKind {
             OutputKind::Comparison => {
                 has_columns(start, &["node", "mode", "validity", "runs", "warnings"])
             }
+            OutputKind::Chart => {
+                start.starts_with("<svg ") && start.contains(r#" class="swelkie-chart" "#)
+            }
             OutputKind::Metrics => has_columns(
                 start,
                 &["strategy", "no-effect", "metric", "value", "cut-off"],
@@ -83,6 +88,7 @@ impl fmt::Display for OutputKind {
             OutputKind::ShardRecord => "a record of a shard",
             OutputKind::Baseline => "a baseline",
             OutputKind::Comparison => "a comparison",
+            OutputKind::Chart => "a chart",
             OutputKind::Metrics => "a table of metrics",
             OutputKind::Thresholds => "a table of thresholds",
             OutputKind::Marker => "a marker",

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use maud::{Html, html};
 use swelkie_protocol::text::{counted, grouped, list};
 use swelkie_protocol::units::short_duration;
-use swelkie_report::page::{self, Page, PageKind};
+use swelkie_report::page::{self, Attachments, Page, PageKind};
 use swelkie_report::parts::{Cell, Fact, Medium};
 use swelkie_report::summary::{baseline, safe};
 use swelkie_spec::RunSpec;
@@ -44,7 +44,8 @@ pub fn page(results: &Results, store: &Path) -> Page {
     Page {
         kind: PageKind::Suite,
         badge: Some(badge(results)),
-        subject: results.name.to_owned(),
+        subject: format!("{} on {}", results.name, distinct(results, RunSpec::target)),
+        attachments: Attachments::of_runs(results.runs().filter_map(RunResult::directory)),
         headline: [vec![headline(results)], sentences(results)]
             .concat()
             .join("\n"),
@@ -63,23 +64,27 @@ pub fn create_page_directory(results: &Results, store: &Path) -> io::Result<Path
 
 /// Returns the facts that say what was tested.
 pub(super) fn facts(results: &Results) -> Vec<Fact> {
-    let distinct = |property: fn(&RunSpec) -> String| {
-        let specs = results.tests.iter().map(|test| &test.test.spec);
-        let values: BTreeSet<String> = specs.map(property).collect();
-        list(&Vec::from_iter(values), MAX_NAMES)
-    };
-
     let mut facts = Vec::new();
     if !results.tests.is_empty() {
         facts.push(Fact::new(
             "workload",
-            distinct(|spec| spec.workload().to_owned()),
+            distinct(results, |spec| spec.workload().to_owned()),
         ));
-        facts.push(Fact::new("program", distinct(RunSpec::target)));
-        facts.push(Fact::new("mode", distinct(|spec| spec.mode().to_owned())));
+        facts.push(Fact::new("program", distinct(results, RunSpec::target)));
+        facts.push(Fact::new(
+            "mode",
+            distinct(results, |spec| spec.mode().to_owned()),
+        ));
     }
     facts.push(Fact::new("took", short_duration(results.wall)));
     facts
+}
+
+/// Lists the values that `property` has in the tests of `results`.
+fn distinct(results: &Results, property: fn(&RunSpec) -> String) -> String {
+    let specs = results.tests.iter().map(|test| &test.test.spec);
+    let values: BTreeSet<String> = specs.map(property).collect();
+    list(&Vec::from_iter(values), MAX_NAMES)
 }
 
 fn passed_runs(tests: &[TestResults], store: &Path) -> Html {

@@ -15,7 +15,7 @@ use swelkie_lab::experiment::{Experiment, conclusion, html, table};
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
 use swelkie_protocol::text::counted;
-use swelkie_report::page::{Badge, Page, PageKind};
+use swelkie_report::page::{Attachments, Badge, Page, PageKind};
 use swelkie_report::parts::Fact;
 use swelkie_report::summary::{SummaryWriter, safe};
 
@@ -346,12 +346,23 @@ fn page(experiment: &Experiment, results: &ExperimentResults) -> Page {
         shown.note = None;
     }
 
+    let (body, charts) = html::render(&shown, &results.cells, &results.thresholds);
     Page {
+        attachments: attach(charts),
         kind: PageKind::Experiment,
         badge,
         subject: experiment.title.clone(),
         headline: results.conclusion(experiment).join(" "),
         facts,
-        body: html::render(&shown, &results.cells, &results.thresholds),
+        body,
     }
+}
+
+/// Returns the files of a page with these `charts`.
+pub(super) fn attach(charts: Vec<html::Figure>) -> Attachments {
+    let mut attachments = Attachments::default();
+    for chart in charts {
+        attachments.add_chart(&chart.title, chart.svg);
+    }
+    attachments
 }

@@ -129,6 +129,7 @@ fn lists_and_serves_saved_pages() {
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("other.html"), "").unwrap();
         let page = Page {
+            attachments: swelkie_report::page::Attachments::default(),
             kind,
             badge: Some(Badge::Failed),
             subject: HOSTILE.to_owned(),

@@ -353,7 +353,9 @@ fn answer_is_a_range_if_the_settings_before_the_sufficient_one_are_undecided() {
 #[test]
 fn page_shows_code_without_backticks() {
     let found = search(curve("1..2"), &model(|_| 1.0), 0);
-    let page = crate::experiment::html::render_curves(&[found]).into_string();
+    let page = crate::experiment::html::render_curves(&[found])
+        .0
+        .into_string();
     assert!(page.contains("<code>x</code>") && !page.contains('`'));
 }
 
@@ -367,8 +369,10 @@ fn page_shades_the_undecided_settings_and_leaves_the_answer_to_its_headline() {
     assert!(undecided.contains(&80) || undecided.contains(&81));
 
     let name = found.format_range(undecided);
-    let page = crate::experiment::html::render_curves(std::slice::from_ref(&found)).into_string();
-    assert!(page.contains(&format!(r#"<li class="band">undecided: {name}</li>"#)));
+    let page = crate::experiment::html::render_curves(std::slice::from_ref(&found))
+        .0
+        .into_string();
+    assert!(page.contains(&format!(">undecided: {name}<")));
     assert!(!page.contains(&found.answer()));
 }
 

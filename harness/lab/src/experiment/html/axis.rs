@@ -81,7 +81,7 @@ impl Axis {
             Axis::linear(0.0..1.0)
         } else if min > 0.0 && max / min >= LOGARITHMIC_RATIO {
             Axis::logarithmic([min, max].into_iter())
-        } else if min >= 0.0 && min < NEAR_ZERO * max {
+        } else if min >= 0.0 && min <= NEAR_ZERO * max {
             Axis::from_zero([max].into_iter())
         } else {
             Axis::linear(padded(min, max, linear_margin(min, max)))
@@ -190,7 +190,7 @@ fn padded(min: f64, max: f64, margin: f64) -> Range<f64> {
 
 /// Returns the margin of a linear axis, which is positive even if all values are equal or zero.
 fn linear_margin(min: f64, max: f64) -> f64 {
-    let smallest = (max.abs() * 0.01).max(1e-9);
+    let smallest = if max == 0.0 { 1.0 } else { max.abs() * 0.01 };
     ((max - min) * LINEAR_MARGIN).max(smallest)
 }
 

@@ -1,4 +1,4 @@
-//! Line charts with error bars, as inline SVG.
+//! Line charts with error bars, as SVG.
 
 use std::io;
 use std::ops::Range;
@@ -11,6 +11,7 @@ use plotters::style::text_anchor::{HPos, Pos, VPos};
 use swelkie_protocol::text::three_digits;
 
 use super::axis::{Axis, tick_label};
+use super::figure::{Entry, Figure, WIDTH};
 use super::labels::{self, Pixel};
 
 /// The colors of measured series, which are legible on both light and dark backgrounds.
@@ -41,7 +42,7 @@ pub(crate) const FONT: (&str, u32) = ("sans-serif", 15);
 const MAX_TICKS: usize = 9;
 
 /// The width and height of a chart in pixels.
-const SIZE: (u32, u32) = (720, 360);
+const SIZE: (u32, u32) = (WIDTH as u32, 360);
 
 // Lengths in pixels.
 const ERROR_BAR_WIDTH: u32 = 6;
@@ -53,6 +54,10 @@ const MARK_GAP: i32 = 8;
 const DOT_RADIUS: i32 = 3;
 /// A ring is larger than a dot, so that both are visible where they coincide.
 const RING_RADIUS: i32 = 5;
+/// The ring of a winner surrounds any of the [`MARKERS`].
+const WINNER_RADIUS: i32 = 15;
+/// Half the width of the bar of a range.
+const BAR_RADIUS: i32 = 5;
 /// A cross reaches beyond the marker that it crosses out.
 const CROSS_RADIUS: i32 = 9;
 
@@ -61,7 +66,7 @@ const TOOLTIP_RADIUS: i32 = 7;
 
 /// The markers of an experiment's series: a character for the legend, and the corners in pixels.
 /// They are hollow and differ in shape, so that a series stays visible where it equals another.
-const MARKERS: [(char, &[(i32, i32)]); 5] = [
+pub(super) const MARKERS: [(char, &[(i32, i32)]); 5] = [
     ('□', &[(-6, -6), (6, -6), (6, 6), (-6, 6)]),
     ('◇', &[(0, -9), (9, 0), (0, 9), (-9, 0)]),
     ('△', &[(0, -7), (6, 4), (-6, 4)]),
@@ -104,6 +109,8 @@ pub(crate) struct Chart {
     marks: Vec<Mark>,
     /// The names of the positions 0, 1, 2 and so on of the x axis, unless it shows numbers.
     categories: Vec<String>,
+    /// A remark at the end of the legend, which says what the chart leaves out.
+    pub(super) omission: Option<String>,
 }
 
 /// The text beside a point.
@@ -140,6 +147,10 @@ pub(crate) struct Series {
     kind: Kind,
     /// An index in the [`PALETTE`]. By default, it is the position of the series in its chart.
     color: Option<usize>,
+    /// An index in the [`MARKERS`]. By default, it goes by the color.
+    pub(super) marker: Option<usize>,
+    /// `true` to draw a thicker line, on top of the others.
+    pub(super) is_prominent: bool,
 }
 
 /// The way in which a series is drawn.
@@ -157,6 +168,8 @@ pub(super) enum Kind {
     Reference,
     /// Rings without a line.
     Rings,
+    /// Large, thick rings without a line.
+    Winners,
     /// Crosses without a line.
     Crosses,
 }
@@ -168,6 +181,8 @@ pub(crate) struct Point {
     pub y: f64,
     pub low: f64,
     pub high: f64,
+    /// The distance to each end of the range in which `y` lies, or 0 if `y` is exact.
+    pub doubt: f64,
     /// Whether `x` and `y`, in this order, are only lower bounds.
     pub is_lower_bound: [bool; 2],
 }
@@ -180,6 +195,7 @@ impl Point {
             y,
             low: y,
             high: y,
+            doubt: 0.0,
             is_lower_bound: [false; 2],
         }
     }
@@ -193,6 +209,8 @@ impl Series {
             points,
             kind,
             color: None,
+            marker: None,
+            is_prominent: false,
         }
     }
 
@@ -227,6 +245,7 @@ impl Chart {
             bands: Vec::new(),
             marks: Vec::new(),
             categories: Vec::new(),
+            omission: None,
         }
     }
 
@@ -283,39 +302,75 @@ impl Chart {
         self
     }
 
-    /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
-    /// Series with the same name share an entry, unless they were given different colors.
-    pub(super) fn render(&self) -> Html {
+    /// Renders the chart.
+    pub(super) fn render(&self) -> Figure {
         let mut anchors = Vec::new();
-        let drawing = svg(SIZE, |canvas| self.draw(canvas, &mut anchors));
-        // Insert the tooltips into the finished drawing, because plotters cannot draw them.
-        let ending = self.tooltips(&anchors).into_string() + "</svg>";
-        let svg = Html::from_already_escaped(drawing.into_string().replacen("</svg>", &ending, 1));
+        let document = svg(SIZE, |canvas| self.draw(canvas, &mut anchors)).into_string();
+
+        // Unwrap the elements, and give each text an outline, which keeps it legible where a curve
+        // crosses it. Plotters can do neither, and cannot draw tooltips.
+        let (_, elements) = document
+            .split_once('>')
+            .expect("a document starts with a tag");
+        let elements = elements.replace("</svg>", "").replace(
+            "<text ",
+            r##"<text paint-order="stroke" stroke="#FFFFFF" stroke-width="4" "##,
+        );
+        let drawing = html! {
+            g role="img" aria-label=(self.title) { (Html::from_already_escaped(elements)) (self.tooltips(&anchors)) }
+        };
+        Figure::new(&self.title, &drawing, SIZE.1 as usize, &self.legend())
+    }
+
+    /// Returns the legend. Series with the same name share an entry, unless they were given different
+    /// colors.
+    fn legend(&self) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        let mut add = |symbol, color, text: &str| {
+            entries.push(Entry {
+                symbol,
+                color,
+                text: text.to_owned(),
+            })
+        };
+        for (series, index) in self
+            .colored_series()
+            .unique_by(|(series, _)| (&series.name, series.color))
+        {
+            let (symbol, color) = match series.kind {
+                Kind::Measured | Kind::Scattered => ('●', PALETTE[index]),
+                Kind::Sweep => (
+                    MARKERS[series.marker.unwrap_or(index) % MARKERS.len()].0,
+                    PALETTE[index],
+                ),
+                Kind::Baseline => ('╍', PALETTE[index]),
+                Kind::Reference | Kind::Rings | Kind::Winners => ('○', BLACK),
+                Kind::Crosses => ('×', BLACK),
+            };
+            add(symbol, color, &series.name);
+        }
+        for band in &self.bands {
+            add('░', BLACK, &band.name);
+        }
 
         let mut points = self.series.iter().flat_map(|series| &series.points);
-        let has_arrows = points.any(|point| point.is_lower_bound.contains(&true));
-        html! {
-            figure {
-                figcaption { (self.title) }
-                div role="img" aria-label=(self.title) { (svg) }
-                ul {
-                    @for (series, index) in self.colored_series().unique_by(|(series, _)| (&series.name, series.color)) {
-                        @let RGBColor(red, green, blue) = PALETTE[index];
-                        @let marker = (series.kind == Kind::Sweep).then_some(MARKERS[index % MARKERS.len()].0);
-                        @if matches!(series.kind, Kind::Reference | Kind::Rings) {
-                            li.reference { (series.name) }
-                        } @else if series.kind == Kind::Crosses {
-                            li data-marker="×" { (series.name) }
-                        } @else {
-                            li.baseline[series.kind == Kind::Baseline] data-marker=[marker]
-                                style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
-                        }
-                    }
-                    @for band in &self.bands { li.band { (band.name) } }
-                    @if has_arrows { li data-marker="↑" { "an arrow marks a lower bound" } }
-                }
-            }
+        if points.clone().any(|point| self.is_range(point)) {
+            add('▮', PALETTE[GRAY], "the time lies somewhere on the bar");
         }
+        if points.any(|point| point.is_lower_bound.contains(&true)) {
+            add('↑', BLACK, "an arrow marks a lower bound");
+        }
+        if let Some(text) = &self.omission {
+            add(' ', BLACK, text);
+        }
+        entries
+    }
+
+    /// Returns `true` if `point` is a range that a marker would not cover.
+    fn is_range(&self, point: &Point) -> bool {
+        let [low, high] = [-point.doubt, point.doubt]
+            .map(|offset| self.y.map(&(point.y + offset), (0, SIZE.1 as i32)));
+        high - low > 2 * RING_RADIUS
     }
 
     /// Renders an invisible circle with a tooltip at each of the `anchors` of the labels.
@@ -327,7 +382,9 @@ impl Chart {
                 (other_x - x).abs().max((other_y - y).abs()) <= TOOLTIP_RADIUS
             });
             let mut lines = near.map(|(Label { text, point, .. }, _)| {
-                let [x, y] = [point.x, point.y].map(three_digits);
+                let x = three_digits(point.x);
+                let ends = [point.y - point.doubt, point.y + point.doubt];
+                let y = ends.map(three_digits).iter().dedup().join(" to ");
                 format!("{text}: {} = {x}, {} = {y}", self.x_label, self.y_label)
             });
             lines.join("\n")
@@ -395,7 +452,7 @@ impl Chart {
         // Draw the baselines last, because a solid line at the same height would hide them.
         let layers = self
             .colored_series()
-            .sorted_by_key(|(series, _)| series.kind == Kind::Baseline);
+            .sorted_by_key(|(series, _)| (series.kind == Kind::Baseline, series.is_prominent));
         for (series, color) in layers {
             self.draw_series(&mut chart, series, color)?;
         }
@@ -409,7 +466,18 @@ impl Chart {
             };
             anchors.push((text, chart.backend_coord(&(x, y))));
         }
-        let places = labels::place(anchors, &chart.plotting_area().get_pixel_range());
+        let bounds = chart.plotting_area().get_pixel_range();
+        let mut taken = Vec::new();
+        let mut gap = MARK_GAP;
+        for series in &self.series {
+            if series.kind == Kind::Baseline {
+                let (_, y) = chart.backend_coord(&(self.x.range.start, series.points[0].y));
+                taken.push((bounds.0.clone(), y - 2..y + 2));
+            } else if series.kind == Kind::Winners {
+                gap = WINNER_RADIUS + 3;
+            }
+        }
+        let places = labels::place(anchors, &bounds, gap, taken);
         for (label, place) in self.labels.iter().zip(places) {
             let Some(place) = place else { continue };
             let color = PALETTE[label.color];
@@ -425,7 +493,9 @@ impl Chart {
     /// Draws the lines of a series, if it has any, and then its markers.
     fn draw_series(&self, chart: &mut Plot, series: &Series, index: usize) -> DrawResult {
         let color = PALETTE[index];
+        let marker = series.marker.unwrap_or(index) % MARKERS.len();
         let stroke = color.stroke_width(LINE_WIDTH);
+        let line = color.stroke_width(LINE_WIDTH + 2 * u32::from(series.is_prominent));
         let points: Vec<Point> = series
             .points
             .iter()
@@ -435,26 +505,46 @@ impl Chart {
 
         match series.kind {
             Kind::Measured | Kind::Sweep => {
-                chart.draw_series(LineSeries::new(positions.clone(), stroke))?;
+                // A line through a range would suggest that its middle was measured.
+                for exact in points.split(|point| self.is_range(point)) {
+                    let positions = exact.iter().map(|point| (point.x, point.y));
+                    chart.draw_series(LineSeries::new(positions, line))?;
+                }
+            }
+            Kind::Baseline if self.is_range(&points[0]) => {
+                let Point { y, doubt, .. } = points[0];
+                let corners = [
+                    (self.x.range.start, y + doubt),
+                    (self.x.range.end, y - doubt),
+                ];
+                chart.draw_series([Rectangle::new(corners, color.mix(0.2).filled())])?;
             }
             Kind::Baseline => {
                 let ends = [self.x.range.start, self.x.range.end].map(|x| (x, points[0].y));
                 // Vary the gaps, so that baselines at the same height do not hide each other.
-                let gap = DASH_GAP + 2 * (index % MARKERS.len()) as i32;
-                chart.draw_series(DashedLineSeries::new(ends, 3 * DASH_LENGTH, gap, stroke))?;
+                let gap = DASH_GAP + 2 * marker as i32;
+                chart.draw_series(DashedLineSeries::new(ends, 3 * DASH_LENGTH, gap, line))?;
             }
             Kind::Reference => {
                 let line =
                     DashedLineSeries::new(positions.clone(), DASH_LENGTH, DASH_GAP, BLACK.into());
                 chart.draw_series(line)?;
             }
-            Kind::Scattered | Kind::Rings | Kind::Crosses => {}
+            Kind::Scattered | Kind::Rings | Kind::Winners | Kind::Crosses => {}
         }
 
         for point in &points {
             let Point { x, y, .. } = *point;
             let area = chart.plotting_area();
             if matches!(series.kind, Kind::Measured | Kind::Sweep | Kind::Scattered) {
+                if self.is_range(point) {
+                    let [top, bottom] =
+                        [y + point.doubt, y - point.doubt].map(|y| chart.backend_coord(&(x, y)).1);
+                    let corners = [(-BAR_RADIUS, 0), (BAR_RADIUS, bottom - top)];
+                    let range = Rectangle::new(corners, color.mix(0.6).filled());
+                    area.draw(&(EmptyElement::at((x, y + point.doubt)) + range))?;
+                    continue;
+                }
                 let bar =
                     ErrorBar::new_vertical(x, point.low, y, point.high, color, ERROR_BAR_WIDTH);
                 area.draw(&bar)?;
@@ -467,11 +557,18 @@ impl Chart {
                 Kind::Reference | Kind::Rings => {
                     area.draw(&Circle::new((x, y), RING_RADIUS, BLACK))?;
                 }
+                Kind::Winners => {
+                    area.draw(&Circle::new(
+                        (x, y),
+                        WINNER_RADIUS,
+                        BLACK.stroke_width(LINE_WIDTH),
+                    ))?;
+                }
                 Kind::Crosses => area.draw(&Cross::new((x, y), CROSS_RADIUS, BLACK))?,
                 Kind::Sweep => {
                     // Each time that the shapes repeat, they grow by half of their size.
                     let halves = 2 + (index / MARKERS.len()) as i32;
-                    let (_, corners) = MARKERS[index % MARKERS.len()];
+                    let (_, corners) = MARKERS[marker];
                     let outline: Vec<_> = corners
                         .iter()
                         .chain(&corners[..2])

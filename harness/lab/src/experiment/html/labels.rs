@@ -5,10 +5,6 @@ use std::ops::Range;
 // Lengths in pixels. The browser chooses the font, so the width of a character is an estimate.
 const CHARACTER_WIDTH: i32 = 7;
 const LINE_HEIGHT: i32 = 14;
-/// The distance between a point and its own label.
-const GAP: i32 = 8;
-/// The least distance between a label and any other point.
-const CLEARANCE: i32 = 2 * GAP;
 
 /// The most lines by which a label is moved up or down to find room.
 const MAX_SHIFT: i32 = 5;
@@ -17,7 +13,7 @@ const MAX_SHIFT: i32 = 5;
 pub(super) type Pixel = (i32, i32);
 
 /// The horizontal and the vertical extent of a rectangle.
-type Area = (Range<i32>, Range<i32>);
+pub(super) type Area = (Range<i32>, Range<i32>);
 
 /// The position of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,8 +25,15 @@ pub(super) struct Place {
 }
 
 /// Returns the place of each text within `bounds`, or `None` if it is empty or has no room.
-pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Place>> {
-    let mut taken: Vec<Area> = Vec::new();
+///
+/// A text avoids what is `taken`. It is `gap` away from its own point, and twice that from any other.
+pub(super) fn place(
+    anchors: &[(&str, Pixel)],
+    bounds: &Area,
+    gap: i32,
+    mut taken: Vec<Area>,
+) -> Vec<Option<Place>> {
+    let clearance = 2 * gap;
     let mut places = Vec::new();
     for (index, &(text, point)) in anchors.iter().enumerate() {
         if text.is_empty() {
@@ -40,7 +43,7 @@ pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Plac
 
         let is_free = |area: &Area| {
             let is_near_other = anchors.iter().enumerate().any(|(other, &(_, (x, y)))| {
-                let around = (x - CLEARANCE..x + CLEARANCE, y - CLEARANCE..y + CLEARANCE);
+                let around = (x - clearance..x + clearance, y - clearance..y + clearance);
                 other != index && overlaps(area, &around)
             });
             contains(bounds, area)
@@ -49,7 +52,7 @@ pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Plac
         };
 
         let width = CHARACTER_WIDTH * text.chars().count() as i32;
-        let found = options(point, width)
+        let found = options(point, width, gap)
             .into_iter()
             .find(|(area, _)| is_free(area));
         places.push(found.map(|(area, line)| {
@@ -63,13 +66,13 @@ pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Plac
 
 /// Returns the areas that a text of this `width` could take, the nearest first. An area that is not
 /// level with the point comes with the line that connects the two.
-fn options((x, y): Pixel, width: i32) -> Vec<(Area, Option<[Pixel; 2]>)> {
+fn options((x, y): Pixel, width: i32, gap: i32) -> Vec<(Area, Option<[Pixel; 2]>)> {
     let mut options = Vec::new();
     let shifts = (1..=MAX_SHIFT).flat_map(|lines| [lines, -lines]);
     for shift in [0].into_iter().chain(shifts) {
         let middle = y + shift * LINE_HEIGHT;
         let rows = middle - LINE_HEIGHT / 2..middle + LINE_HEIGHT / 2;
-        for (edge, left) in [(x + GAP, x + GAP), (x - GAP, x - GAP - width)] {
+        for (edge, left) in [(x + gap, x + gap), (x - gap, x - gap - width)] {
             let line = (shift != 0).then_some([(x, y), (edge, middle)]);
             options.push(((left..left + width, rows.clone()), line));
         }
@@ -93,7 +96,7 @@ mod tests {
     use super::*;
 
     fn corners(anchors: &[(&str, Pixel)]) -> Vec<Option<Pixel>> {
-        let places = place(anchors, &(0..100, 0..100));
+        let places = place(anchors, &(0..100, 0..100), 8, Vec::new());
         places
             .iter()
             .map(|place| Some(place.as_ref()?.corner))
@@ -113,8 +116,19 @@ mod tests {
     }
 
     #[test]
+    fn label_avoids_the_line_of_a_limit() {
+        let places = place(
+            &[("ab", (40, 50))],
+            &(0..100, 0..100),
+            8,
+            vec![(0..100, 48..52)],
+        );
+        assert_eq!(places[0].unwrap().corner, (48, 57));
+    }
+
+    #[test]
     fn labels_of_crowded_points_move_away_and_get_a_line() {
-        let places = place(&[("ab", (95, 50)); 2], &(0..100, 0..100));
+        let places = place(&[("ab", (95, 50)); 2], &(0..100, 0..100), 8, Vec::new());
         let lines: Vec<[Pixel; 2]> = places
             .iter()
             .filter_map(|place| place.as_ref()?.line)

@@ -1,10 +1,11 @@
 //! Draws each metric of an experiment's table: as lines if the rows sweep a number, or else as bars.
 
 use itertools::Itertools as _;
-use maud::{Html, html};
+use maud::html;
 
 use super::axis::Axis;
 use super::chart::{Chart, Kind, Mark, PALETTE, Point, Series};
+use super::figure::{Figure, LINE_HEIGHT, MARGIN, WIDTH, text_block};
 use super::rows::{self, Group};
 use super::scaled_point;
 use crate::experiment::Experiment;
@@ -19,7 +20,7 @@ pub(super) fn figures(
     experiment: &Experiment,
     cells: &[CellResult],
     metrics: &[Metric],
-) -> Vec<Html> {
+) -> Vec<Figure> {
     let x = experiment.x.as_ref();
     let swept = match x {
         Some(XAxis::Setting(name)) => Some(name.as_str()),
@@ -144,32 +145,51 @@ pub(super) fn lines(groups: &[Group], metric: Metric, x: Option<&XAxis>) -> Opti
     Some(Chart::new(title, &x_label, &y_label, series).with_axes(x_axis, y_axis))
 }
 
-/// Renders one bar for each row. The bars are HTML, so that long names can wrap.
-fn bars(groups: &[Group], metric: Metric) -> Html {
+/// Renders a name, a bar with its margin of error, and a value for each row.
+fn bars(groups: &[Group], metric: Metric) -> Figure {
+    // The start of the bars and their greatest length, in pixels.
+    const LEFT: usize = 290;
+    const LENGTH: f64 = 320.0;
+
     // The length of a bar means nothing on a logarithmic axis, so even the residue is linear here.
     let end = if metric.is_fraction() {
         100.0
     } else {
         metric_axis(groups, metric).0.range.end
     };
-    html! {
-        figure {
-            figcaption { (metric.description()) }
-            div.bars {
-                @for group in groups {
-                    @let (_, cell) = group.rows[0];
-                    @let name = group.name(groups);
-                    span { @if name.is_empty() { (cell.format_labels()) } @else { (name) } }
-                    div.share[metric.is_fraction()] {
-                        @if let Some(Point { y, low, high, .. }) = measured(cell, metric) {
-                            @let [y, low, high] = [y, low, high].map(|value| (100.0 * value / end).clamp(0.0, 100.0));
-                            div.amount.at-least[cell.is_lower_bound(metric)] style=(format!("width:{y:.1}%")) {}
-                            div.margin style=(format!("left:{low:.1}%;width:{:.1}%", high - low)) {}
-                        }
-                    }
-                    strong { (format_cell(cell, metric, format_brief)) }
+
+    let mut rows = Vec::new();
+    let mut top = MARGIN;
+    for group in groups {
+        let (_, cell) = group.rows[0];
+        let mut name = group.name(groups);
+        if name.is_empty() {
+            name = cell.format_labels();
+        }
+        let (name, bottom) = text_block(&name, (MARGIN, top), LEFT - 2 * MARGIN);
+        rows.push(html! {
+            g.name { (name) }
+            g transform={ "translate(" (LEFT) " " (top) ")" } fill="none" {
+                @let frame = if metric.is_fraction() { LENGTH } else { 0.0 };
+                path d={ "M0 0v26h" (frame) "v-26z" } stroke="#888888" {}
+                @if let Some(Point { y, low, high, .. }) = measured(cell, metric) {
+                    @let [y, low, high] = [y, low, high].map(|value| (LENGTH * value / end).clamp(0.0, LENGTH));
+                    // The bar of a lower bound ends in a point.
+                    @let shoulder = if cell.is_lower_bound(metric) { (y - 12.0).max(0.0) } else { y };
+                    path d=(format!("M0 0H{shoulder:.1}L{y:.1} 13L{shoulder:.1} 26H0z")) fill="#1F83C4" {}
+                    path d=(format!("M{low:.1} 9v8m0 -4H{high:.1}m0 -4v8")) stroke="#000000" {}
                 }
             }
-        }
+            text.value x=(WIDTH - MARGIN) y=(top + LINE_HEIGHT) text-anchor="end" font-weight="bold" fill="#000000" {
+                (format_cell(cell, metric, format_brief))
+            }
+        });
+        top = bottom + LINE_HEIGHT;
     }
+    Figure::new(
+        metric.description(),
+        &html! { @for row in rows { (row) } },
+        top,
+        &[],
+    )
 }

@@ -7,6 +7,7 @@
 
 mod axis;
 mod chart;
+mod figure;
 mod histogram;
 mod labels;
 mod metrics;
@@ -28,14 +29,19 @@ use crate::measure::Metric;
 use crate::result::CellResult;
 use crate::threshold::Threshold;
 use chart::{Chart, Point};
+pub use figure::{Figure, gallery};
 use histogram::histogram;
 
 /// The number of charts that open the report, which fit side by side.
 const MAIN_CHARTS: usize = 2;
 
-/// Renders the content of an experiment's report, without its title.
+/// Renders the content of an experiment's report, without its title. Also returns its charts.
 #[must_use]
-pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Threshold]) -> Html {
+pub fn render(
+    experiment: &Experiment,
+    cells: &[CellResult],
+    thresholds: &[Threshold],
+) -> (Html, Vec<Figure>) {
     let metrics: Vec<Metric> = Metric::all()
         .filter(|&metric| table::measured_values(cells, metric).next().is_some())
         .collect();
@@ -48,7 +54,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
 
     let shown = experiment.shown_metrics(cells);
     let searches = threshold::charts(&experiment.searches, thresholds);
-    let mut charts: Vec<Html> = searches.iter().map(Chart::render).collect();
+    let mut charts: Vec<Figure> = searches.iter().map(Chart::render).collect();
     charts.extend(metrics::figures(experiment, cells, &shown));
     let (main_charts, other_charts) = charts.split_at(charts.len().min(MAIN_CHARTS));
 
@@ -56,13 +62,13 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
     let markup = html! {
         section {
             @if let Some(note) = conclusion::authors_note(experiment) { p.prose { (with_code(&note)) } }
-            (figures(main_charts))
+            (gallery(main_charts))
             (render_table(&table::brief(cells, &shown)))
             (render_table(&table::thresholds(thresholds)))
             @for note in table::notes(cells, &shown, thresholds) { p.description { (with_code(&note)) } }
             @for part in experiment.description.split_terminator("\n\n") { p.prose { (with_code(part)) } }
         }
-        @if !other_charts.is_empty() { (folded("More charts", figures(other_charts))) }
+        @if !other_charts.is_empty() { (folded("More charts", gallery(other_charts))) }
         @if any_partial_coverage { (folded("Coverage distribution", coverage_distribution(cells))) }
         @if !comparisons.rows.is_empty() {
             (folded("Expected values", html! {
@@ -78,25 +84,32 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
             }))
         }
     };
-    without_control_characters(markup)
+    (without_control_characters(markup), charts)
 }
 
 /// Renders the content of the report of a program's `curves`, none of which may be empty. It leaves
-/// out their [answers](Curve::answer), which are the headline.
+/// out their [answers](Curve::answer), which are the headline. Also returns its charts.
 #[must_use]
-pub fn render_curves(curves: &[Curve]) -> Html {
-    without_control_characters(html! {
-        @for curve in curves {
+pub fn render_curves(curves: &[Curve]) -> (Html, Vec<Figure>) {
+    let mut charts = Vec::new();
+    for curve in curves {
+        charts.push(Vec::from_iter(
+            threshold::program_charts(curve).iter().map(Chart::render),
+        ));
+    }
+    let markup = html! {
+        @for (curve, charts) in curves.iter().zip(&charts) {
             section {
                 @if curves.len() > 1 { h2 { (curve.heading()) } }
-                div.figures { @for chart in threshold::program_charts(curve) { (chart.render()) } }
+                (gallery(charts))
                 @for paragraph in curve.remarks() { p.prose { (with_code(&paragraph)) } }
                 @for paragraph in curve.details() { p.prose { (with_code(&paragraph)) } }
                 (render_table(&curve.table()))
                 @for note in curve.notes() { p.description { (with_code(&note)) } }
             }
         }
-    })
+    };
+    (without_control_characters(markup), charts.concat())
 }
 
 /// Renders the parts of `text` between backticks as code.
@@ -117,10 +130,6 @@ fn without_control_characters(markup: Html) -> Html {
 /// Renders a section that shows only its heading until the reader opens it.
 fn folded(title: &str, content: Html) -> Html {
     html! { section { details { summary { h2 { (title) } } (content) } } }
-}
-
-fn figures(charts: &[Html]) -> Html {
-    html! { div.figures { @for chart in charts { (chart) } } }
 }
 
 fn coverage_distribution(cells: &[CellResult]) -> Html {

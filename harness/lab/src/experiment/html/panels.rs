@@ -1,9 +1,12 @@
 //! Line charts of results from outside the lab, each of which shows one figure against the same
 //! parameter.
 
-use maud::Html;
+use super::Figure;
+use super::chart::{Chart, GRAY, Kind, Label, MARKERS, Point, Series};
 
-use super::chart::{Chart, GRAY, Kind, Label, Point, Series};
+/// The number of lines that differ in their color or their marker. The two counts have no common
+/// factor, so cycling through both yields every combination.
+pub const MAX_LINES: usize = GRAY * MARKERS.len();
 
 /// The x axis that all panels share.
 #[derive(Clone, Debug)]
@@ -21,10 +24,12 @@ pub struct Panel {
     pub title: String,
     /// The label of the y axis.
     pub y_label: String,
-    /// The lines, which have the same order in all panels, and therefore the same colors.
+    /// At most [`MAX_LINES`] lines, which have the same order in all panels, and therefore the same colors.
     pub lines: Vec<Line>,
     /// The name and the height of a limit.
     pub limit: Option<(String, f64)>,
+    /// A remark that names what the chart leaves out.
+    pub omission: Option<String>,
 }
 
 /// The measurements for which all other parameters are the same.
@@ -43,13 +48,20 @@ pub struct Measurement {
     /// is drawn across the whole chart.
     pub x: Option<f64>,
     /// The figure.
-    pub y: f64,
-    /// The ends of the error bar. An infinite upper end makes `y` a lower bound.
-    pub bar: [f64; 2],
+    pub y: Height,
     /// The name in the tooltip. It must have no control characters.
     pub name: String,
     /// How the point is marked.
     pub marker: Marker,
+}
+
+/// A figure of several runs. An infinite upper end makes it a lower bound.
+#[derive(Clone, Copy, Debug)]
+pub struct Height {
+    /// The ends of the mean, which differ if it is a range.
+    pub mean: [f64; 2],
+    /// The lowest and the highest figure of a single run.
+    pub extremes: [f64; 2],
 }
 
 /// What has become of the setting that a [`Measurement`] belongs to.
@@ -65,7 +77,7 @@ pub enum Marker {
 
 /// Renders each of `panels` that has a measurement.
 #[must_use]
-pub fn figures(parameter: &Parameter, panels: &[Panel]) -> Vec<Html> {
+pub fn figures(parameter: &Parameter, panels: &[Panel]) -> Vec<Figure> {
     panels
         .iter()
         .filter(|panel| panel.lines.iter().any(|line| !line.measurements.is_empty()))
@@ -73,16 +85,22 @@ pub fn figures(parameter: &Parameter, panels: &[Panel]) -> Vec<Html> {
         .collect()
 }
 
-impl Measurement {
-    fn point(&self) -> Option<Point> {
-        let [low, high] = self.bar;
-        Some(Point {
-            x: self.x?,
-            y: self.y,
+impl Height {
+    pub(super) fn at(self, x: f64) -> Point {
+        let ([least, most], [low, high]) = (self.mean, self.extremes);
+        let is_bounded = high.is_finite();
+        let doubt = if is_bounded {
+            (most - least) / 2.0
+        } else {
+            0.0
+        };
+        Point {
             low,
-            high: if high.is_finite() { high } else { self.y },
-            is_lower_bound: [false, high.is_infinite()],
-        })
+            high: if is_bounded { high } else { least },
+            doubt,
+            is_lower_bound: [false, !is_bounded],
+            ..Point::new(x, least + doubt)
+        }
     }
 }
 
@@ -96,30 +114,64 @@ impl Panel {
             // Gray is reserved for the limit.
             let color = index % GRAY;
 
+            let mut add = |kind, name: &str, points, is_prominent| {
+                let mut line = Series::new(kind, name, points).with_color(color);
+                line.marker = Some(index);
+                line.is_prominent = is_prominent;
+                series.push(line);
+            };
+
             let mut points = Vec::new();
+            let mut has_winner = false;
             for measurement in &line.measurements {
-                // The legend names the winner even if its label finds no room.
-                let winner = (measurement.marker == Marker::Winner)
-                    .then(|| format!("winner: {}", measurement.name));
-                let Some(point) = measurement.point() else {
-                    let name = winner.as_ref().unwrap_or(&line.name);
-                    series.push(Series::baseline(name, measurement.y).with_color(color));
+                let is_winner = measurement.marker == Marker::Winner;
+                let Some(x) = measurement.x else {
+                    let name = if is_winner {
+                        &format!("winner: {}", line.name)
+                    } else {
+                        &line.name
+                    };
+                    // An x of NaN does not affect the range of the x axis.
+                    add(
+                        Kind::Baseline,
+                        name,
+                        vec![measurement.y.at(f64::NAN)],
+                        is_winner,
+                    );
                     continue;
                 };
+                let point = measurement.y.at(x);
                 points.push(point);
 
-                let label = Label {
+                // The legend already names a winner that has a line to itself.
+                let mut others = line.measurements.iter();
+                let is_named = is_winner && others.any(|other| other.name != measurement.name);
+                if is_winner {
+                    let name = if is_named {
+                        &format!("winner: {}", measurement.name)
+                    } else {
+                        "winner"
+                    };
+                    let mut ring = Series::new(Kind::Winners, name, vec![point]);
+                    ring.is_prominent = true;
+                    rings.push(ring);
+                    has_winner = true;
+                }
+                crosses.extend((measurement.marker == Marker::RuledOut).then_some(point));
+                labels.push(Label {
                     text: measurement.name.clone(),
                     point,
                     color,
-                    is_drawn: measurement.marker == Marker::Winner,
-                };
-                rings.extend(winner.map(|name| Series::new(Kind::Rings, &name, vec![point])));
-                crosses.extend((measurement.marker == Marker::RuledOut).then_some(point));
-                labels.push(label);
+                    is_drawn: is_named,
+                });
             }
             points.sort_by(|a, b| a.x.total_cmp(&b.x));
-            series.push(Series::new(Kind::Sweep, &line.name, points).with_color(color));
+            add(
+                Kind::Sweep,
+                &line.name,
+                points,
+                has_winner && self.lines.len() > 1,
+            );
         }
 
         series.extend(rings);
@@ -128,8 +180,9 @@ impl Panel {
             series.push(Series::baseline(name, *height).with_color(GRAY));
         }
 
-        let chart = Chart::new(self.title.clone(), &parameter.label, &self.y_label, series)
+        let mut chart = Chart::new(self.title.clone(), &parameter.label, &self.y_label, series)
             .with_labels(labels);
+        chart.omission.clone_from(&self.omission);
         if parameter.categories.is_empty() {
             chart
         } else {

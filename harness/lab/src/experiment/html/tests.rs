@@ -44,7 +44,7 @@ fn run_experiment(text: &str) -> (Experiment, Vec<CellResult>) {
 
 /// Renders the content of a report, inside a root element.
 fn render_main(experiment: &Experiment, results: &[CellResult]) -> String {
-    html! { main { (render(experiment, results, &[])) } }.into_string()
+    html! { main { (render(experiment, results, &[]).0) } }.into_string()
 }
 
 fn body(html: &str) -> Document<'_> {
@@ -63,8 +63,8 @@ fn report_contains_charts_and_tables() {
             .map(str::trim)
             .collect()
     };
-    let charts = texts("figcaption");
-    let (charts, histograms) = charts.split_at(charts.len() - results.len());
+    let charts = texts_of_class(body.root(), "heading");
+    let histograms = texts("figcaption");
     assert_eq!(
         charts,
         [
@@ -104,13 +104,27 @@ fn report(text: &str) -> String {
     render_main(&experiment, &results)
 }
 
-/// Returns the texts of the elements called `tag` in the first figure of a report.
+fn texts_of_class(parent: roxmltree::Node, class: &str) -> Vec<String> {
+    let elements = parent
+        .descendants()
+        .filter(|node| node.attribute("class") == Some(class));
+    let lines = |node: roxmltree::Node| {
+        let texts = node.descendants().filter(roxmltree::Node::is_text);
+        Vec::from_iter(texts.filter_map(|each| each.text())).join(" ")
+    };
+    elements.map(lines).collect()
+}
+
+/// Returns the texts of the elements with the class or name `tag` in the first figure of a report.
 fn first_figure(html: &str, tag: &str) -> Vec<String> {
     let document = body(html);
     let figure = document
         .descendants()
         .find(|node| node.has_tag_name("figure"))
         .unwrap();
+    if tag != "text" {
+        return texts_of_class(figure, tag);
+    }
     let elements = figure.descendants().filter(|node| node.has_tag_name(tag));
     elements
         .filter_map(|node| Some(node.text()?.trim().to_owned()))
@@ -197,7 +211,7 @@ fn legend_names_the_settings_in_which_series_differ() {
         ),
     ] {
         let html = report(text);
-        assert_eq!(first_figure(&html, "li"), legend);
+        assert_eq!(first_figure(&html, "entry"), legend);
         assert!(
             first_figure(&html, "text").contains(&x_label.to_owned()),
             "{text}"
@@ -222,9 +236,9 @@ fn legend_of_thresholds_repeats_nothing() {
         thresholds.extend(outcome.unwrap().finished());
     }
 
-    let html = html! { main { (render(&experiment, &[], &thresholds)) } }.into_string();
+    let html = html! { main { (render(&experiment, &[], &thresholds).0) } }.into_string();
     assert_eq!(
-        first_figure(&html, "li"),
+        first_figure(&html, "entry"),
         ["target 50%", "target 80%", "theory"]
     );
 }
@@ -232,8 +246,8 @@ fn legend_of_thresholds_repeats_nothing() {
 #[test]
 fn rows_that_sweep_no_number_are_bars() {
     let html = report("defaults.strategy = ['sample:fanout=1', 'sample:share=100%']");
-    assert_eq!(first_figure(&html, "span"), ["fanout 1", "share 100%"]);
-    assert_eq!(first_figure(&html, "strong"), ["0%", "100%"]);
+    assert_eq!(first_figure(&html, "name"), ["fanout 1", "share 100%"]);
+    assert_eq!(first_figure(&html, "value"), ["0%", "100%"]);
 }
 
 #[test]
@@ -246,7 +260,10 @@ fn series_keeps_its_color_if_another_has_no_data() {
     let entries = document
         .descendants()
         .filter(|node| node.text() == Some("topology star"));
-    let colors: Vec<&str> = entries.filter_map(|node| node.attribute("style")).collect();
+    let colors: Vec<&str> = entries
+        .filter(roxmltree::Node::is_element)
+        .filter_map(|node| node.parent()?.prev_sibling()?.attribute("fill"))
+        .collect();
     assert_eq!(colors, [colors[0]; 3]);
 }
 
@@ -415,7 +432,7 @@ proptest! {
                 Point { high, ..Point::new(x, y) }
             };
             let series = vec![Series::new(Kind::Measured, "", points.iter().map(point).collect())];
-            let chart = Chart::new(String::new(), "x", "y", series).render().into_string();
+            let chart = Chart::new(String::new(), "x", "y", series).render().svg.into_string();
             let document = Document::parse(&chart).expect("the chart is valid XML");
             let markers = document.descendants().filter(|node| node.has_tag_name("circle"));
             prop_assert!(markers.clone().count() >= points.len());
@@ -468,15 +485,17 @@ fn contender_has_the_same_color_in_every_chart() {
             title: "",
             axes: ["x", "y"].map(str::to_owned),
             ring: "best".to_owned(),
+            omission: None,
             contenders: (first..count)
                 .map(|index| Contender {
                     name: format!("node {index}"),
                     suffix: String::new(),
                     is_beaten: index > 3,
                     cost: index.into(),
-                    value: index.min(3).into(),
-                    low: 0.0,
-                    high: 3.0,
+                    value: panels::Height {
+                        mean: [index.min(3).into(); 2],
+                        extremes: [0.0, 3.0],
+                    },
                 })
                 .collect(),
         };
@@ -484,14 +503,83 @@ fn contender_has_the_same_color_in_every_chart() {
         let figures = tradeoff::figures(&[chart(0), chart(1)]);
 
         let [first, second] = [0, 1].map(|index| {
-            let html = figures[index].clone().into_string();
+            let html = figures[index].svg.clone().into_string();
             let document = body(&html);
             let legend = document.descendants().filter_map(|node| {
-                Some((node.text()?.to_owned(), node.attribute("style")?.to_owned()))
+                let color = node
+                    .attribute("fill")
+                    .filter(|_| node.text() == Some("●"))?;
+                Some((
+                    texts_of_class(node.next_sibling()?, "entry").concat(),
+                    color.to_owned(),
+                ))
             });
             legend.collect::<Vec<(String, String)>>()
         });
         assert!(second.len() >= 3, "{second:?}");
         assert_eq!(first[1..], second);
     }
+}
+
+/// Returns the chart of `count` lines, each with one measurement that has this `mean`.
+fn panel(count: usize, mean: [f64; 2]) -> String {
+    use panels::{Height, Line, Marker, Measurement, Panel, Parameter};
+
+    let line = |index| Line {
+        name: format!("line {index}"),
+        measurements: vec![Measurement {
+            x: Some(1.0),
+            y: Height {
+                mean,
+                extremes: mean,
+            },
+            name: format!("line {index}"),
+            marker: if index == 0 {
+                Marker::Winner
+            } else {
+                Marker::Plain
+            },
+        }],
+    };
+    let panel = Panel {
+        title: "Latency".to_owned(),
+        y_label: "ms".to_owned(),
+        lines: (0..count).map(line).collect(),
+        limit: None,
+        omission: None,
+    };
+    let parameter = Parameter {
+        label: "x".to_owned(),
+        categories: Vec::new(),
+    };
+    panels::figures(&parameter, &[panel])
+        .remove(0)
+        .svg
+        .into_string()
+}
+
+#[test]
+fn no_two_lines_look_alike_and_the_winner_is_named_once() {
+    let svg = panel(panels::MAX_LINES, [1.0, 1.0]);
+    let document = body(&svg);
+    let symbols = document
+        .descendants()
+        .filter(|node| node.attribute("class") == Some("symbol"));
+    let looks = std::collections::BTreeSet::from_iter(
+        symbols.map(|node| (node.text(), node.attribute("fill"))),
+    );
+    assert_eq!(looks.len(), panels::MAX_LINES + 1);
+
+    let legend = texts_of_class(document.root(), "entry");
+    assert_eq!(
+        legend.iter().filter(|text| text.contains("line 0")).count(),
+        1
+    );
+}
+
+#[test]
+fn range_is_a_bar_and_zero_has_a_plain_axis() {
+    let bars = |mean| panel(1, mean).matches(r#"opacity="0.6""#).count();
+    assert_eq!([bars([0.0, 900.0]), bars([900.0, 900.0])], [1, 0]);
+    assert!(!panel(1, [0.0, 0.0]).contains("e-9") && !panel(1, [0.0, 0.0]).contains("e-10"));
 }

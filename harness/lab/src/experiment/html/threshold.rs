@@ -6,7 +6,7 @@ use std::ops::{Range, RangeInclusive};
 use itertools::Itertools as _;
 use swelkie_protocol::units::exact_fraction;
 
-use super::chart::{Band, Chart, Kind, Point, Series};
+use super::chart::{Band, Chart, Kind, PALETTE, Point, Series};
 use super::scaled_point;
 use crate::curve::Curve;
 use crate::effect::with_mark;
@@ -229,8 +229,10 @@ fn size_chart(thresholds: &[&Threshold]) -> Chart {
         }
     }
 
+    let count = measured.len();
     let series = measured
         .into_iter()
+        .take(PALETTE.len())
         .map(|(name, points)| Series::new(Kind::Measured, &name, points))
         .chain(
             theory
@@ -240,5 +242,8 @@ fn size_chart(thresholds: &[&Threshold]) -> Chart {
         .collect();
     let adjective = adjective(thresholds.iter().copied());
     let title = format!("The {adjective} {}", thresholds[0].parameter);
-    Chart::new(title, "nodes", &y_label, series)
+    let mut chart = Chart::new(title, "nodes", &y_label, series);
+    chart.omission =
+        (count > PALETTE.len()).then(|| format!("the first {} of {count} series", PALETTE.len()));
+    chart
 }

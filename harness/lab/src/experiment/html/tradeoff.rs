@@ -1,9 +1,10 @@
 //! Charts of a benefit, such as the probability of reaching all nodes, against its cost in messages.
 
 use itertools::Itertools as _;
-use maud::Html;
 
+use super::Figure;
 use super::chart::{Chart, GRAY, Kind, Label, Point, Series};
+use super::panels::Height;
 
 /// A named point of a [`Tradeoff`].
 #[derive(Clone, Debug)]
@@ -18,11 +19,7 @@ pub struct Contender {
     /// The position on the x axis. Lower is better.
     pub cost: f64,
     /// The position on the y axis.
-    pub value: f64,
-    /// The lower end of the error bar.
-    pub low: f64,
-    /// The upper end of the error bar.
-    pub high: f64,
+    pub value: Height,
 }
 
 /// The contents of a chart of results from outside the lab.
@@ -36,11 +33,13 @@ pub struct Tradeoff {
     pub ring: String,
     /// The points.
     pub contenders: Vec<Contender>,
+    /// A remark that names what the chart leaves out.
+    pub omission: Option<String>,
 }
 
 /// Renders each of `tradeoffs` that has contenders. A name has the same color in all the charts.
 #[must_use]
-pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Html> {
+pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Figure> {
     let all = tradeoffs.iter().flat_map(|tradeoff| &tradeoff.contenders);
     let mut colored: Vec<&str> = all.map(|each| each.name.as_str()).unique().collect();
     // With more contenders than colors, only the best ones get a color, and the others are gray.
@@ -61,11 +60,7 @@ pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Html> {
 
 impl Contender {
     fn point(&self) -> Point {
-        Point {
-            low: self.low,
-            high: self.high,
-            ..Point::new(self.cost, self.value)
-        }
+        self.value.at(self.cost)
     }
 }
 
@@ -89,8 +84,13 @@ impl Tradeoff {
             series.push(Series::new(Kind::Scattered, name, vec![point]).with_color(color));
         }
 
-        let front = self.front().map(Contender::point).collect();
-        series.push(Series::new(Kind::Rings, &self.ring, front));
+        let front: Vec<Point> = self.front().map(Contender::point).collect();
+        let kind = if front.len() == 1 {
+            Kind::Winners
+        } else {
+            Kind::Rings
+        };
+        series.push(Series::new(kind, &self.ring, front));
 
         // Place the labels of unbeaten contenders first, in case there is no room for all.
         let by_merit = self.contenders.iter().sorted_by_key(|each| each.is_beaten);
@@ -102,6 +102,8 @@ impl Tradeoff {
         });
 
         let [x_label, y_label] = &self.axes;
-        Chart::new(self.title.to_owned(), x_label, y_label, series).with_labels(labels.collect())
+        let mut chart = Chart::new(self.title.to_owned(), x_label, y_label, series);
+        chart.omission.clone_from(&self.omission);
+        chart.with_labels(labels.collect())
     }
 }

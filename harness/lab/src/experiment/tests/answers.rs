@@ -661,7 +661,7 @@ fn page_of_a_threshold_opens_with_its_curve() {
         "probability",
         "strategy = 'sample:probability={probability}'",
     );
-    let page = html::render(&experiment, &[], &found).into_string();
+    let page = html::render(&experiment, &[], &found).0.into_string();
     let (first_figure, _) = page.split_once("</figure>").unwrap();
     for text in [
         "probability (%)",

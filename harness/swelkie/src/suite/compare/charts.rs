@@ -5,17 +5,20 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools as _;
-use maud::Html;
 use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::{Limit, Operand};
-use swelkie_lab::experiment::html::panels::{self, Line, Marker, Measurement, Panel, Parameter};
+use swelkie_lab::experiment::html::Figure;
+use swelkie_lab::experiment::html::panels::{
+    self, Height, Line, Marker, Measurement, Panel, Parameter,
+};
 use swelkie_lab::experiment::html::tradeoff::{self, Tradeoff};
-use swelkie_protocol::text::short;
+use swelkie_protocol::text::{list, short};
 use swelkie_protocol::units::{parse_duration, parse_percent, percent};
 use swelkie_report::summary::safe;
 
 use super::contender::Contender;
 use super::decision::Standing;
+use super::display::MAX_NAMED;
 use super::entry::Spread;
 use super::latency::Latency;
 use super::{Ranking, RankingMetric, describe_network};
@@ -33,6 +36,8 @@ struct SweepAxis<'a> {
     /// Each value as the user wrote it, with its position on the axis.
     positions: Vec<(&'a str, f64)>,
     parameter: Parameter,
+    /// The only contenders that get a line, if there are too many.
+    shortlist: Option<BTreeSet<&'a str>>,
 }
 
 impl<'a> SweepAxis<'a> {
@@ -69,6 +74,7 @@ impl<'a> SweepAxis<'a> {
             settings: settings_of,
             positions: values.into_iter().zip(positions).collect(),
             parameter,
+            shortlist: None,
         })
     }
 
@@ -133,10 +139,10 @@ fn unit_of(limit: Limit) -> (&'static str, f64) {
 
 impl Ranking<'_> {
     /// Renders the charts of the page.
-    pub(super) fn charts(&self) -> Vec<Html> {
+    pub(super) fn charts(&self) -> Vec<Figure> {
         // Keep the order of the command line, so that a line has the same color in all panels.
-        let mut tests: Vec<&TestCase> = self.results.suite.iter().collect();
-        let Some(axis) = SweepAxis::choose(self.results.suite, |test| &test.network) else {
+        let tests: Vec<&TestCase> = self.results.suite.iter().collect();
+        let Some(mut axis) = SweepAxis::choose(self.results.suite, |test| &test.network) else {
             return match SweepAxis::choose(self.results.suite, |test| &test.settings) {
                 Some(axis) => panels::figures(&axis.parameter, &self.panels(&axis, &tests)),
                 None => tradeoff::figures(&self.tradeoffs()),
@@ -154,8 +160,7 @@ impl Ranking<'_> {
                     .winner()
                     .map_or(&network.nodes[0], |id| network.node(id))
             });
-            let names: BTreeSet<&str> = best.map(|node| node.test.contender_name()).collect();
-            tests.retain(|test| names.contains(test.contender_name()));
+            axis.shortlist = Some(best.map(|node| node.test.contender_name()).collect());
         }
 
         let mut panels = Vec::new();
@@ -178,8 +183,7 @@ impl Ranking<'_> {
         let mut panels = vec![Panel {
             title: "Cost".to_owned(),
             y_label: self.cost_unit(),
-            lines: self.lines(axis, tests, 1.0, |node| self.cost(node)),
-            limit: None,
+            ..self.panel(axis, tests, 1.0, |node| self.cost(node))
         }];
 
         let mut has_time = false;
@@ -195,10 +199,10 @@ impl Ranking<'_> {
             panels.push(Panel {
                 title: format!("Limit on {name}, in the worst run"),
                 y_label: format!("{name}{unit}"),
-                lines: self.lines(axis, tests, scale, |node| {
-                    Spread::of([node.worst(&metric)?.value].into_iter())
-                }),
                 limit: Some((format!("limit {}", format_limit(limit)), height)),
+                ..self.panel(axis, tests, scale, |node| {
+                    Spread::of([node.worst(&metric)?.value].into_iter())
+                })
             });
         }
         if !has_time && let Some(network) = self.networks.first() {
@@ -206,8 +210,7 @@ impl Ranking<'_> {
             panels.push(Panel {
                 title: "Latency".to_owned(),
                 y_label: format!("{} in ms", metric.noun(self.latency)),
-                lines: self.lines(axis, tests, 1.0, |node| node.entry.measure(metric)),
-                limit: None,
+                ..self.panel(axis, tests, 1.0, |node| node.entry.measure(metric))
             });
         }
 
@@ -215,53 +218,63 @@ impl Ranking<'_> {
             panels.push(Panel {
                 title: "Reliability".to_owned(),
                 y_label: "% of values that reached all nodes".to_owned(),
-                lines: self.lines(axis, tests, 100.0, Contender::reach),
-                limit: None,
+                ..self.panel(axis, tests, 100.0, Contender::reach)
             });
         }
         panels
     }
 
-    /// Returns the lines of a panel that shows `figure`, multiplied by `scale`.
-    fn lines<'r>(
+    /// Returns a panel without any titles that shows `figure`, multiplied by `scale`.
+    fn panel<'r>(
         &'r self,
         axis: &SweepAxis,
         tests: &[&TestCase],
         scale: f64,
         figure: impl Fn(&'r Contender<'r>) -> Option<Spread>,
-    ) -> Vec<Line> {
+    ) -> Panel {
+        let listed = tests.iter().filter(|test| {
+            let shortlist = axis.shortlist.as_ref();
+            shortlist.is_none_or(|names| names.contains(test.contender_name()))
+        });
+        let line_names = listed.map(|test| axis.line_name(test)).unique();
+        let line_names: Vec<String> = line_names.take(panels::MAX_LINES).collect();
+
         let mut measurements = BTreeMap::<String, Vec<Measurement>>::new();
-        let names: BTreeSet<&String> = tests.iter().map(|test| &test.name).collect();
-        for (node, standing) in self
-            .plotted()
-            .filter(|(node, _)| names.contains(&node.test.name))
-        {
-            let Some([y, low, high]) = figure(node).and_then(|spread| position(spread, scale))
-            else {
+        let mut unseen: BTreeSet<&String> = tests.iter().map(|test| &test.name).collect();
+        for (node, standing) in self.plotted() {
+            let line_name = axis.line_name(node.test);
+            let Some(y) = figure(node).and_then(|spread| height(spread, scale)) else {
                 continue;
             };
+            if !line_names.contains(&line_name) || !unseen.remove(&node.test.name) {
+                continue;
+            }
 
             let marker = match standing {
                 Standing::Winner => Marker::Winner,
                 _ if standing.is_ruled_out() => Marker::RuledOut,
                 _ => Marker::Plain,
             };
-            let line = measurements.entry(axis.line_name(node.test)).or_default();
+            let line = measurements.entry(line_name).or_default();
             line.push(Measurement {
                 x: axis.position(node.test),
                 y,
-                bar: [low, high],
                 name: safe(&self.label(node).full_text()),
                 marker,
             });
         }
 
-        let names = tests.iter().map(|test| axis.line_name(test));
-        let lines = names.unique().map(|name| Line {
+        let lines = line_names.into_iter().map(|name| Line {
             measurements: measurements.remove(&name).unwrap_or_default(),
             name,
         });
-        lines.collect()
+        Panel {
+            title: String::new(),
+            y_label: String::new(),
+            lines: lines.collect(),
+            limit: None,
+            omission: omission(unseen),
+        }
     }
 
     /// Returns the charts of a comparison that is not a sweep.
@@ -270,36 +283,24 @@ impl Ranking<'_> {
             return Vec::new();
         };
         let time = network.decision.time;
-        let mut ring = network.decision.highlights().1.to_owned();
-        if let Some(winner) = network.decision.winner() {
-            ring += &format!(": {}", safe(&self.label(network.node(winner)).full_text()));
-        }
 
         let mut tradeoffs = Vec::new();
         if self.has_losses() {
-            tradeoffs.push(Tradeoff {
-                title: "Reliability against cost",
-                axes: [
-                    self.cost_unit(),
-                    "% of values that reached all nodes".to_owned(),
-                ],
-                ring: ring.clone(),
-                contenders: self.points(100.0, Contender::reach),
-            });
+            let y_label = "% of values that reached all nodes".to_owned();
+            tradeoffs.push(self.tradeoff(
+                "Reliability against cost",
+                y_label,
+                100.0,
+                Contender::reach,
+            ));
         }
-        tradeoffs.push(Tradeoff {
-            title: if self.latency == Latency::TimeToReply {
-                "Latency against cost, for the operations that succeeded"
-            } else {
-                "Latency against cost, for the values that reached all nodes"
-            },
-            axes: [
-                self.cost_unit(),
-                format!("{} in ms", time.noun(self.latency)),
-            ],
-            ring,
-            contenders: self.points(1.0, |node| node.entry.measure(time)),
-        });
+        let title = if self.latency == Latency::TimeToReply {
+            "Latency against cost, for the operations that succeeded"
+        } else {
+            "Latency against cost, for the values that reached all nodes"
+        };
+        let y_label = format!("{} in ms", time.noun(self.latency));
+        tradeoffs.push(self.tradeoff(title, y_label, 1.0, |node| node.entry.measure(time)));
         tradeoffs
     }
 
@@ -321,15 +322,21 @@ impl Ranking<'_> {
             .filter(|(node, _)| node.entry.outcome.is_comparable())
     }
 
-    /// Returns the points of a chart that plots `figure`, multiplied by `scale`, against the cost.
-    fn points<'r>(
+    /// Returns a chart that plots `figure`, multiplied by `scale`, against the cost.
+    fn tradeoff<'r>(
         &'r self,
+        title: &'static str,
+        y_label: String,
         scale: f64,
         figure: impl Fn(&'r Contender<'r>) -> Option<Spread>,
-    ) -> Vec<tradeoff::Contender> {
-        let (highlights, _) = self.networks[0].decision.highlights();
+    ) -> Tradeoff {
+        let (highlights, ring) = self.networks[0].decision.highlights();
+        let mut unseen: BTreeSet<&String> = self.nodes().map(|node| &node.test.name).collect();
         let points = self.plotted().filter_map(|(node, standing)| {
-            let [value, low, high] = position(figure(node)?, scale)?;
+            let value = height(figure(node)?, scale)?;
+            let cost = self.cost(node)?.mean.as_f64();
+            unseen.remove(&node.test.name);
+
             // Show how many values arrived. A contender that loses some would otherwise just look
             // cheap and fast.
             let suffix = match node.reached_all() {
@@ -341,22 +348,30 @@ impl Ranking<'_> {
                 name: safe(&self.label(node).full_text()),
                 suffix,
                 is_beaten: !highlights.contains(&node.entry.id),
-                cost: self.cost(node)?.mean.as_f64(),
+                cost,
                 value,
-                low,
-                high: if high.is_finite() { high } else { value },
             })
         });
-        points.collect()
+        Tradeoff {
+            title,
+            axes: [self.cost_unit(), y_label],
+            ring: ring.to_owned(),
+            contenders: points.collect(),
+            omission: omission(unseen),
+        }
     }
 }
 
-/// Returns the height of the point for `spread`, and the ends of its bar, all multiplied by `scale`.
-/// A range is plotted at its upper end, which must meet a limit, if it has one.
-fn position(spread: Spread, scale: f64) -> Option<[f64; 3]> {
-    let [low, high] = spread.mean.ends();
-    let height = if high.is_finite() { high } else { low };
-    spread
-        .is_known()
-        .then(|| [height, spread.min, spread.max].map(|each| each * scale))
+/// Returns `spread`, multiplied by `scale`, unless nothing is known about it.
+fn height(spread: Spread, scale: f64) -> Option<Height> {
+    spread.is_known().then(|| Height {
+        mean: spread.mean.ends().map(|end| end * scale),
+        extremes: [spread.min * scale, spread.max * scale],
+    })
+}
+
+/// Returns the remark of a chart that leaves out the tests with these `names`, if there are any.
+fn omission(names: BTreeSet<&String>) -> Option<String> {
+    let names: Vec<String> = names.into_iter().map(short).collect();
+    (!names.is_empty()).then(|| format!("not shown: {}", list(&names, MAX_NAMED)))
 }

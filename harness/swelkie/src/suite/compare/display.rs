@@ -6,12 +6,14 @@ use std::path::Path;
 use itertools::Itertools as _;
 use maud::html;
 use swelkie_checkers::{AnomalyKind, Metric, ViolationKind};
+use swelkie_lab::experiment::html::gallery;
 use swelkie_protocol::text::{counted, grouped, list, three_digits};
-use swelkie_report::page::{self, Badge, Page, PageKind};
+use swelkie_report::page::{self, Attachments, Badge, Page, PageKind};
 use swelkie_report::parts::{Block, Cell, Fact, Medium, Section, write_facts};
 use swelkie_report::summary::{self, Overview, SummaryWriter, safe};
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
+use swelkie_store::output::OutputKind;
 
 use super::contender::{Contender, reports};
 use super::decision::Standing;
@@ -102,21 +104,54 @@ impl Ranking<'_> {
         let table = self.table(&self.figures(), Medium::Page);
         let body = html! {
             @if !charts.is_empty() {
-                (page::section("charts", "Trade-offs", html! { div.figures { @for chart in charts { (chart) } } }))
+                (page::section("charts", "Trade-offs", gallery(&charts)))
             }
             @if !table.is_empty() { (page::section("contenders", "Contenders", table.render(Some(store)))) }
             @for section in self.failures(Medium::Page) { (section.render(store)) }
             @for section in skipped_sections(&self.results.tests) { (section.render(store)) }
             (page::warnings(&self.warnings()))
         };
+
+        let confirmations = self.nodes().filter_map(|node| node.confirmation.as_ref());
+        let runs = self
+            .results
+            .runs()
+            .chain(confirmations.flat_map(|each| &each.runs));
+        let mut attachments = Attachments::of_runs(runs.filter_map(|run| run.directory()));
+        let mut csv = Vec::new();
+        self.csv(&mut csv).expect("writing to memory cannot fail");
+        attachments.add("table.csv", OutputKind::Comparison, csv);
+        for chart in charts {
+            attachments.add_chart(&chart.title, chart.svg);
+        }
+
         Page {
             kind: PageKind::Comparison,
             badge: self.badge(),
-            subject: self.results.name.to_owned(),
+            subject: self.subject(),
+            attachments,
             headline: headline.join("\n"),
             facts,
             body,
         }
+    }
+
+    /// Says what was compared, as in `hub, down=100ms…900ms`.
+    fn subject(&self) -> String {
+        let tests = self.results.suite.iter();
+        let nodes = tests
+            .clone()
+            .map(|test| test.varied_node.as_deref().unwrap_or(test.contender_name()));
+        let mut parts = vec![list(&nodes.unique().collect_vec(), 2 * MAX_NAMED)];
+
+        let settings = tests.flat_map(|test| test.settings.iter().chain(&test.network));
+        for parameter in settings.clone().map(|each| &each.parameter).unique() {
+            let own = settings.clone().filter(|each| each.parameter == *parameter);
+            let values = own.map(|each| &each.value).unique().collect_vec();
+            let ends = [values[0], values[values.len() - 1]];
+            parts.push(format!("{parameter}={}", ends.iter().dedup().join("…")));
+        }
+        format!("{} {}", self.results.name, parts.join(", "))
     }
 
     /// Returns the conclusion and the table for a job summary.

@@ -288,6 +288,11 @@ impl Ranking<'_> {
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = Table::new(&labels, &titles, &rows);
         table.label_columns = label_columns;
+        let mut start = 0;
+        for network in &self.networks {
+            table.group_starts.extend((start > 0).then_some(start));
+            start += network.nodes.len();
+        }
         if medium == Medium::Page {
             self.define_figures(&mut table, &figures);
         }

@@ -1,0 +1,90 @@
+//! The files that are saved beside a page.
+
+use std::io;
+use std::path::Path;
+
+use itertools::Itertools as _;
+use maud::{Html, html};
+use swelkie_store::output::{OutputFile, OutputKind};
+use swelkie_store::paths::slug;
+use swelkie_store::regular_file;
+
+/// The file that has what the command of a page would have printed with `--json`.
+pub const JSON: &str = "output.json";
+/// The file that names the runs of a page's command, one on each line.
+pub(crate) const RUNS: &str = "runs.txt";
+
+/// The data that belongs to a page.
+#[derive(Clone, Debug, Default)]
+pub struct Attachments {
+    /// The name, the kind and the contents of each file that the page links to.
+    files: Vec<(String, OutputKind, Vec<u8>)>,
+    /// The contents of [`RUNS`].
+    runs: String,
+}
+
+impl Attachments {
+    /// Creates the attachments of a command whose runs are stored in these `directories`.
+    #[must_use]
+    pub fn of_runs<'a>(directories: impl Iterator<Item = &'a Path>) -> Attachments {
+        let mut names = directories.unique().filter_map(|directory| {
+            let (run, workload) = directory.iter().rev().next_tuple()?;
+            Some(format!("{}/{}\n", workload.display(), run.display()))
+        });
+        Attachments {
+            files: Vec::new(),
+            runs: names.join(""),
+        }
+    }
+
+    /// Adds a file.
+    pub fn add(&mut self, name: &str, kind: OutputKind, contents: impl Into<Vec<u8>>) {
+        self.files.push((name.to_owned(), kind, contents.into()));
+    }
+
+    /// Adds a chart, in a file that is named after its `title`.
+    pub fn add_chart(&mut self, title: &str, svg: Html) {
+        let stem = slug(&title.to_lowercase());
+        let mut name = format!("{stem}.svg");
+        for number in 2.. {
+            if self.files.iter().all(|(taken, ..)| *taken != name) {
+                break;
+            }
+            name = format!("{stem}-{number}.svg");
+        }
+        self.add(&name, OutputKind::Chart, svg.into_string());
+    }
+
+    pub(super) fn save(&self, directory: &Path) -> io::Result<()> {
+        if !self.runs.is_empty() {
+            regular_file::write(&directory.join(RUNS), &self.runs)?;
+        }
+        for (name, kind, contents) in &self.files {
+            OutputFile::in_store(&directory.join(name), *kind)?.write(contents)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn links(&self) -> Html {
+        html! {
+            @if !self.files.is_empty() {
+                p #files { "Files:" @for (name, ..) in &self.files { " " a href=(name) { (name) } } }
+            }
+        }
+    }
+}
+
+/// Returns a saved `page` without its links to other files, which would be broken in a copy.
+///
+/// Text on a page cannot be mistaken for this markup, because its quotes are escaped.
+#[must_use]
+pub fn without_links(page: &str) -> String {
+    let mut copy = page.to_owned();
+    for (start, end) in [(r#"<p id="files">"#, "</p>"), (r#" href="../"#, "\"")] {
+        let mut parts = copy.split(start);
+        let first = parts.next().unwrap_or_default();
+        let others = parts.map(|part| part.split_once(end).map_or(part, |(_, rest)| rest));
+        copy = [first].into_iter().chain(others).collect();
+    }
+    copy
+}
