@@ -111,6 +111,12 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
 /// Copies the saved `page` of several runs to `path`, and prints and returns that path.
 fn copy_page(page: &Path, path: &Path) -> Result<PathBuf> {
     let file = output::named("--out", path, OutputKind::Page)?;
+    if path
+        .canonicalize()
+        .is_ok_and(|path| page.canonicalize().is_ok_and(|page| page == path))
+    {
+        bail_usage!("--out names the report itself\nhelp: choose another path for the copy");
+    }
     let html = regular_file::read_to_string(page)
         .map_err(|error| usage_error(error).context(format!("cannot read {}", page.display())))?;
     file.write(without_links(&html))

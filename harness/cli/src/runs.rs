@@ -181,8 +181,12 @@ fn find_run(run: &str, store: &Path) -> Result<PathBuf> {
         .collect();
     match matches.as_slice() {
         [name] => Ok(store.join(name)),
-        // Opening the directory will explain why it is not a run.
-        [] if path.is_dir() => Ok(path),
+        [] if path.is_dir() => bail_usage!(
+            "{} has no results.json of a run, and no report of a suite, a hunt or an experiment\n\
+             help: pass a name from `swelkie show --list`; if an earlier release wrote this \
+             directory, run its command again",
+            terminal::display_name(run)
+        ),
         [] => Err(not_found(run, store, &names)),
         several => bail_usage!(
             "{} runs in {} start with `{}`: {}\nhelp: use a longer prefix",

@@ -156,7 +156,7 @@ fn print_again(arguments: &ShowArguments, directory: &Path) -> Result<ExitStatus
     if !path.exists() {
         bail_usage!(
             "{name} has no JSON, because it is an experiment or comes from an earlier release\n\
-             help: an experiment has CSV files; for other results, run the command again"
+             help: an experiment has metrics.csv or thresholds.csv; otherwise, run the command again"
         );
     }
     let read = || {

@@ -112,7 +112,7 @@ fn list_has_one_row_for_each_command() {
     let project = Project::new();
     project.run("test -w echo --builtin echo --sim --time-limit 1");
     project.run(
-        "compare --builtin hub --vary down=100ms,200ms,900ms --node-count 3 --time-limit 1 \
+        "compare --builtin hub --vary down=200ms,900ms,100ms --node-count 3 --time-limit 1 \
          --seed 1 --assert broadcast.propagation.time-to-all.max<600ms",
     );
     project.run("hunt -w broadcast --builtin broken-never-gossip --stress-count 1 --seed 1");
@@ -140,4 +140,28 @@ fn list_has_one_row_for_each_command() {
     assert!(runs > 12);
     assert_eq!(kinds("--all").len(), runs);
     assert_eq!(kinds("--workload broadcast").len(), runs - 1);
+}
+
+#[test]
+fn experiment_removes_only_its_own_outdated_charts() {
+    let project = Project::new();
+    let run = |metric: &str| {
+        let text = format!(
+            "trials = 2\nmetrics = ['{metric}']\n[defaults]\nstrategy = 'flood'\nnodes = 3"
+        );
+        project.write("tiny.toml", &text);
+        assert_eq!(project.run("lab tiny.toml").status, 0);
+        let files = fs::read_dir(project.path("store/lab/tiny")).unwrap();
+        let paths = files.map(|file| file.unwrap().path());
+        Vec::from_iter(paths.filter(|path| path.extension() == Some("svg".as_ref())))
+    };
+    let first = run("residue");
+    let copy = project.path("store/lab/tiny/before.svg");
+    fs::copy(&first[0], &copy).unwrap();
+
+    let second = run("messages-per-broadcast");
+    assert!(
+        second.len() == 2 && second.contains(&copy) && !second.contains(&first[0]),
+        "{second:?}"
+    );
 }

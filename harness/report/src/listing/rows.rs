@@ -8,6 +8,7 @@ use itertools::Itertools as _;
 use swelkie_store::archive::{self, RunState};
 
 use super::RunRow;
+use crate::page::PageEntry;
 use crate::serve::saved::{self, SavedPage};
 
 /// Returns a row for each suite, comparison, hunt and experiment in `store`, newest first. Also returns
@@ -45,7 +46,13 @@ impl RunRow {
             &store.join(&name),
             RunState::Unknown,
         );
-        row.headline = format!("{}: {}", page.entry.subject, page.entry.headline);
+        // An experiment has a question for its subject, and a whole paragraph for its answer.
+        let PageEntry {
+            subject, headline, ..
+        } = &page.entry;
+        let separator = if subject.ends_with('?') { "" } else { ":" };
+        let sentence = headline.split_inclusive(". ").next().unwrap_or_default();
+        row.headline = format!("{subject}{separator} {}", sentence.trim_end());
         row.started = Some(humantime::format_rfc3339_seconds(page.modified).to_string());
         row.age_s = now
             .duration_since(page.modified)

@@ -1,7 +1,7 @@
 //! The files that are saved beside a page.
 
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 use itertools::Itertools as _;
 use maud::{Html, html};
@@ -55,7 +55,24 @@ impl Attachments {
         self.add(&name, OutputKind::Chart, svg.into_string());
     }
 
-    pub(super) fn save(&self, directory: &Path) -> io::Result<()> {
+    pub(super) fn names(&self) -> Vec<String> {
+        self.files.iter().map(|(name, ..)| name.clone()).collect()
+    }
+
+    /// Writes the files. Removes the charts among the `earlier` files of `directory`, whose figures
+    /// would otherwise pass for current ones.
+    pub(super) fn save(&self, directory: &Path, earlier: &[String]) -> io::Result<()> {
+        for entry in fs::read_dir(directory)? {
+            let path = entry?.path();
+            if earlier
+                .iter()
+                .any(|name| path.file_name() == Some(name.as_ref()))
+                && OutputFile::in_store(&path, OutputKind::Chart).is_ok()
+            {
+                fs::remove_file(path)?;
+            }
+        }
+
         if !self.runs.is_empty() {
             regular_file::write(&directory.join(RUNS), &self.runs)?;
         }

@@ -14,6 +14,9 @@ pub(crate) struct PageEntry {
     pub headline: String,
     /// The exit status of the command. Earlier releases did not record it.
     pub exit_status: Option<ExitStatus>,
+    /// The names of the files that the page links to.
+    #[serde(default)]
+    pub files: Vec<String>,
 }
 
 impl PageEntry {
@@ -27,6 +30,7 @@ impl PageEntry {
             subject: page.subject.clone(),
             headline: page.headline.lines().next().unwrap_or_default().to_owned(),
             exit_status: Some(exit_status),
+            files: page.attachments.names(),
         }
     }
 }

@@ -21,6 +21,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::output::{OutputFile, OutputKind};
 
 use crate::parts::{Fact, render_facts};
+use crate::serve::saved::SavedPage;
 
 pub(crate) use attachments::RUNS;
 pub use attachments::{Attachments, JSON, without_links};
@@ -161,10 +162,12 @@ impl Page {
     /// Returns an error if a file cannot be written.
     pub fn save(&self, directory: &Path, printed: &str, exit_status: ExitStatus) -> io::Result<()> {
         let [page, entry, text] = self.kind.files(directory)?;
+        let earlier = SavedPage::open(directory, &[]).map(|page| page.entry.files);
         text.write(format!("{}\n{printed}", OutputKind::PRINTED_HEADING))?;
         page.write(self.render())?;
         entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)?;
-        self.attachments.save(directory)
+        self.attachments
+            .save(directory, &earlier.unwrap_or_default())
     }
 
     pub(crate) fn render_with(&self, additions: &Additions) -> String {

@@ -29,7 +29,7 @@ impl SavedPage {
     ///
     /// # Errors
     /// Returns an error if the directory has no valid `page.json`, or its path has a symlink.
-    pub(super) fn open(store: &Path, directory: &[OsString]) -> io::Result<SavedPage> {
+    pub(crate) fn open(store: &Path, directory: &[OsString]) -> io::Result<SavedPage> {
         let path = [directory, &[PageEntry::FILE.into()]].concat();
         let file = files::open(store, &path)?;
         let modified = file.metadata()?.modified()?;

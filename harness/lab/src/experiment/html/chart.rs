@@ -183,6 +183,8 @@ pub(crate) struct Point {
     pub high: f64,
     /// The distance to each end of the range in which `y` lies, or 0 if `y` is exact.
     pub doubt: f64,
+    /// The half widths by which the bar of a range is moved right, so that it covers no other.
+    pub lane: i32,
     /// Whether `x` and `y`, in this order, are only lower bounds.
     pub is_lower_bound: [bool; 2],
 }
@@ -196,6 +198,7 @@ impl Point {
             low: y,
             high: y,
             doubt: 0.0,
+            lane: 0,
             is_lower_bound: [false; 2],
         }
     }
@@ -536,15 +539,11 @@ impl Chart {
         for point in &points {
             let Point { x, y, .. } = *point;
             let area = chart.plotting_area();
+            if self.is_range(point) {
+                self.draw_range(chart, series.kind, point, color)?;
+                continue;
+            }
             if matches!(series.kind, Kind::Measured | Kind::Sweep | Kind::Scattered) {
-                if self.is_range(point) {
-                    let [top, bottom] =
-                        [y + point.doubt, y - point.doubt].map(|y| chart.backend_coord(&(x, y)).1);
-                    let corners = [(-BAR_RADIUS, 0), (BAR_RADIUS, bottom - top)];
-                    let range = Rectangle::new(corners, color.mix(0.6).filled());
-                    area.draw(&(EmptyElement::at((x, y + point.doubt)) + range))?;
-                    continue;
-                }
                 let bar =
                     ErrorBar::new_vertical(x, point.low, y, point.high, color, ERROR_BAR_WIDTH);
                 area.draw(&bar)?;
@@ -587,6 +586,38 @@ impl Chart {
             }
         }
         Ok(())
+    }
+
+    /// Draws a `point` that is a range. A ring would suggest a measurement, so it becomes a frame.
+    fn draw_range(&self, chart: &Plot, kind: Kind, point: &Point, color: RGBColor) -> DrawResult {
+        let Point {
+            x, y, doubt, lane, ..
+        } = *point;
+        let [top, bottom] = [y + doubt, y - doubt].map(|y| chart.backend_coord(&(x, y)).1);
+        let (middle, height) = (lane * (BAR_RADIUS + 1), bottom - top);
+        let bar = |margin: i32, style| {
+            let radius = BAR_RADIUS + margin;
+            Rectangle::new(
+                [
+                    (middle - radius, -margin),
+                    (middle + radius, height + margin),
+                ],
+                style,
+            )
+        };
+
+        let origin = EmptyElement::at((x, y + doubt));
+        let area = chart.plotting_area();
+        match kind {
+            Kind::Baseline => Ok(()),
+            Kind::Crosses => {
+                area.draw(&(origin + Cross::new((middle, height / 2), CROSS_RADIUS, BLACK)))
+            }
+            Kind::Rings | Kind::Winners => {
+                area.draw(&(origin + bar(3, BLACK.stroke_width(LINE_WIDTH))))
+            }
+            _ => area.draw(&(origin + bar(0, color.mix(0.6).filled()))),
+        }
     }
 
     /// Moves a point and its interval into the ranges of the axes.

@@ -113,6 +113,9 @@ impl Panel {
         for (index, line) in self.lines.iter().enumerate() {
             // Gray is reserved for the limit.
             let color = index % GRAY;
+            // Center the lanes. More than a few would stray too far from their setting.
+            let lanes = self.lines.len().min(MARKERS.len());
+            let lane = 2 * (index % lanes) as i32 + 1 - lanes as i32;
 
             let mut add = |kind, name: &str, points, is_prominent| {
                 let mut line = Series::new(kind, name, points).with_color(color);
@@ -140,7 +143,10 @@ impl Panel {
                     );
                     continue;
                 };
-                let point = measurement.y.at(x);
+                let point = Point {
+                    lane,
+                    ..measurement.y.at(x)
+                };
                 points.push(point);
 
                 // The legend already names a winner that has a line to itself.

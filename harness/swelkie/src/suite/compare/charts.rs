@@ -23,7 +23,7 @@ use super::entry::Spread;
 use super::latency::Latency;
 use super::{Ranking, RankingMetric, describe_network};
 use crate::suite::scorecard::{format_limit, label};
-use crate::suite::{Setting, TestCase};
+use crate::suite::{RunResult, Setting, TestCase};
 
 /// The number of contenders above which the charts of several networks show only the winners.
 const MAX_LINES: usize = 6;
@@ -110,7 +110,7 @@ impl<'a> SweepAxis<'a> {
 }
 
 /// Returns `values` as numbers, with the words for their unit, if they are all of one kind.
-fn parse_numbers(values: &[&str]) -> Option<(&'static str, Vec<f64>)> {
+pub(super) fn parse_numbers(values: &[&str]) -> Option<(&'static str, Vec<f64>)> {
     type Parser = fn(&str) -> Option<f64>;
     const KINDS: [(&str, Parser); 3] = [
         ("", |text| {
@@ -255,11 +255,17 @@ impl Ranking<'_> {
                 _ if standing.is_ruled_out() => Marker::RuledOut,
                 _ => Marker::Plain,
             };
+            // A remark may hold on only some networks, and would give the contender a second name.
+            let name = if node.test.network.is_empty() {
+                safe(&self.label(node).full_text())
+            } else {
+                line_name.clone()
+            };
             let line = measurements.entry(line_name).or_default();
             line.push(Measurement {
                 x: axis.position(node.test),
                 y,
-                name: safe(&self.label(node).full_text()),
+                name,
                 marker,
             });
         }
@@ -315,11 +321,14 @@ impl Ranking<'_> {
         format!("{} per {unit}", cost.noun(self.latency))
     }
 
-    /// Iterates over the contenders that the charts show. One that failed or has no verdict is left
-    /// out, because it may have crashed early, and would look cheap.
+    /// Iterates over the contenders that the charts show. Leaves out one that has anything worse
+    /// against it than lost values or an undecided limit. It may have crashed early, and would look cheap.
     fn plotted(&self) -> impl Iterator<Item = (&Contender<'_>, Standing)> {
-        self.rows()
-            .filter(|(node, _)| node.entry.outcome.is_comparable())
+        self.rows().filter(|(node, standing)| {
+            node.entry.outcome.is_comparable()
+                || (*standing == Standing::NoVerdict
+                    && node.runs.iter().all(RunResult::is_measurement))
+        })
     }
 
     /// Returns a chart that plots `figure`, multiplied by `scale`, against the cost.

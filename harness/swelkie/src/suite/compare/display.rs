@@ -15,6 +15,7 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 use swelkie_store::output::OutputKind;
 
+use super::charts::parse_numbers;
 use super::contender::{Contender, reports};
 use super::decision::Standing;
 use super::{Confirmation, Extent, Gap, Ranking, RankingMetric};
@@ -147,9 +148,19 @@ impl Ranking<'_> {
         let settings = tests.flat_map(|test| test.settings.iter().chain(&test.network));
         for parameter in settings.clone().map(|each| &each.parameter).unique() {
             let own = settings.clone().filter(|each| each.parameter == *parameter);
-            let values = own.map(|each| &each.value).unique().collect_vec();
-            let ends = [values[0], values[values.len() - 1]];
-            parts.push(format!("{parameter}={}", ends.iter().dedup().join("…")));
+            let values = own.map(|each| each.value.as_str()).unique().collect_vec();
+            let text = match parse_numbers(&values) {
+                Some((_, numbers)) => {
+                    let mut sorted = numbers
+                        .iter()
+                        .zip(&values)
+                        .sorted_by(|a, b| a.0.total_cmp(b.0));
+                    let ends = sorted.next().into_iter().chain(sorted.next_back());
+                    ends.map(|(_, value)| value).join("…")
+                }
+                None => values.join("/"),
+            };
+            parts.push(format!("{parameter}={text}"));
         }
         format!("{} {}", self.results.name, parts.join(", "))
     }
