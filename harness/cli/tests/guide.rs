@@ -282,7 +282,18 @@ fn rust_tutorial_matches_its_output() {
         .into_iter()
         .find(|(path, _)| path.ends_with(RUST_TUTORIAL))
         .unwrap();
-    let examples = examples(&page);
+    follow_tutorial(&page);
+
+    // A reader may skip the profiling, on which no step depends. Step 5 replaces the whole program.
+    let (before, rest) = page.split_once("\n### When does the lock matter?").unwrap();
+    let (_, rest) = rest.split_once("\n## 2.").unwrap();
+    let (after, _) = rest.split_once("\n## 5.").unwrap();
+    follow_tutorial(&format!("{before}{after}"));
+}
+
+/// Runs the examples of `page` in order, in the crate that the first one creates.
+fn follow_tutorial(page: &str) {
+    let examples = examples(page);
     let (setup, steps) = examples.split_first().unwrap();
     assert!(steps.len() > 4, "{} steps", steps.len());
 
