@@ -334,7 +334,7 @@ impl Chart {
                 symbol,
                 color,
                 text: text.to_owned(),
-            })
+            });
         };
         for (series, index) in self
             .colored_series()
