@@ -8,8 +8,10 @@ use swelkie_checkers::{Metrics, Validity, ValueId};
 use swelkie_engine::Rate;
 use swelkie_protocol::{Seed, Sensitivity};
 use swelkie_store::archive::{Archive, Completion};
-use swelkie_store::report::Report;
+use swelkie_store::report::{RangeCause, Report};
 
+#[cfg(has_tracer)]
+use crate::common::project::Project;
 use crate::common::{Run, fault_kinds};
 
 const FAULTS: [&[&str]; 3] = [&[], &["partition"], &["kill"]];
@@ -166,13 +168,16 @@ fn time_that_may_be_too_long_fails_no_limit() {
     });
 
     let report = run.report_unchecked();
-    assert_eq!(
-        report.range_causes,
-        [swelkie_store::report::RangeCause::Digest].into()
-    );
-    let slowest = report.time_to_all("max").unwrap();
-    let within = slowest.at_least.midpoint(slowest.upper());
-    let limit = format!("broadcast.propagation.time-to-all.max < {within}ns");
+    assert_eq!(report.range_causes, [RangeCause::Digest].into());
+    let mut times = report
+        .metrics
+        .0
+        .iter()
+        .filter(|(name, _)| name.contains(".propagation."));
+    let (name, time) = times
+        .find_map(|(name, time)| Some((name, time.range().filter(|time| !time.is_exact())?)))
+        .expect("some time is a range");
+    let limit = format!("{name} < {}ns", time.at_least.midpoint(time.upper()));
     let limited = run.with(|options| options.assert = Some(vec![limit.into()]));
     assert_eq!(limited.report_unchecked().validity, Validity::Unknown);
 }
@@ -215,4 +220,51 @@ fn reports_of_all_designs_and_encodings_agree_with_the_reads() {
             }
         }
     }
+}
+
+/// Returns a project with `sluggish.py`, and a command that tests it with rare reads.
+#[cfg(has_tracer)]
+fn sluggish() -> (Project, &'static str) {
+    let project = Project::new();
+    project.write("node.py", include_str!("../nodes/sluggish.py"));
+    project.write_script("node", r#"exec python3 "${0%/*}/node.py" "$@""#);
+    let command = "test -w broadcast --sim --bin ./node --node-count 2 --time-limit 6 --rate 4 \
+                   --recovery 2 --no-report";
+    (project, command)
+}
+
+#[test]
+#[ignore = "slow"]
+#[cfg(has_tracer)]
+fn slow_disk_leaves_a_delivery_before_a_kill_in_doubt_for_longer() {
+    let (project, test) = sluggish();
+    let kill = "fault = [{ kind = 'kill', targets = 'sender', for = '1ms', on.log = 'storing' }]";
+    project.write("kill.toml", kill);
+
+    // With some seeds, a read shows that the node has lost the value, which settles the time.
+    let is_in_doubt = (1..=4).any(|seed| {
+        let options = format!("--seed {seed} --faults kill.toml --disk-latency 1 --json");
+        let results = project.run(&format!("{test} {options} -- store 20")).json();
+        results["range_causes"][0] == "restart"
+    });
+    assert!(is_in_doubt);
+}
+
+#[test]
+#[ignore = "slow"]
+#[cfg(has_tracer)]
+fn rare_reads_of_a_late_node_meet_no_limit_on_the_baseline() {
+    let (project, test) = sluggish();
+    project.run(&format!(
+        "{test} --seed 1 --save-baseline base.json -- late 300"
+    ));
+
+    let limit = "broadcast.propagation.time-to-all.median<=baseline+10%";
+    let gate = project.run(&format!(
+        "{test} --baseline base.json --assert {limit} -- late 340"
+    ));
+    assert!(
+        gate.status == 2 && gate.stdout.contains("too rare"),
+        "{gate}"
+    );
 }
