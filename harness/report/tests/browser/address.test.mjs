@@ -139,6 +139,7 @@ test("back returns to the opening view, although that was zoomed already", async
 test("search says that a filter may hide matches", async () => {
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
+    await showWholeRun(page);
     await filterField(page, "node").selectOption({ label: "n1" });
     assert.match(await search(page, "message=4"), /and pass the filters/);
   });

@@ -27,7 +27,7 @@ test("page of a comparison shows all columns, and gives each contender one color
       .locator("figure")
       .evaluateAll((figures) => figures.map((figure) => Array.from(figure.querySelectorAll(".symbol")).filter((dot) => dot.textContent === "●").map((dot) => `${dot.nextSibling.textContent} ${dot.getAttribute("fill")}`)));
     assert.deepEqual([first.length, second.length], [4, 3]);
-    assert.match(await page.locator("figure").last().textContent(), /not shown: /);
+    assert.match(await page.locator("figure").last().textContent(), /not shown:.*0\.293/);
     for (const entry of second) assert.ok(first.includes(entry), entry);
   });
 });
