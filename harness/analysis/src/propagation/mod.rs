@@ -17,7 +17,7 @@
 //! The checker decides which nodes have a value, and the reads overrule the messages. If a node lost
 //! a value and got it again, the metrics count the later delivery, and a [`Path`] shows one for each
 //! incarnation. If the reads do not fit the messages, the result has a [`RouteDoubt`], and neither
-//! hops nor paths. It still has the [`Window`]s of the deliveries, unless values also travel unseen.
+//! hops nor paths. It still has bounds on the deliveries, unless values also travel unseen.
 
 mod archive;
 mod arrivals;

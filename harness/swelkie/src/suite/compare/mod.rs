@@ -9,7 +9,7 @@
 //!                                                     └─► conclusion, table, charts, export, ci
 //! ```
 //!
-//! [`decide`] has all the rules. The views take every judgment from its decision, and only details
+//! `decide` has all the rules. The views take every judgment from its decision, and only details
 //! from the runs.
 
 mod charts;
