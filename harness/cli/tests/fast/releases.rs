@@ -13,11 +13,19 @@ use swelkie_store::archive::{self, Archive};
 
 use crate::common::project::Project;
 
-/// Returns a copy of the project that each release has left behind.
+/// Returns a copy of each project that was recorded whole. Later recordings have only new formats.
 pub(super) fn projects() -> Vec<Project> {
+    projects_with("ci.toml")
+}
+
+/// Returns a copy of each recorded project that has the file or directory `path`.
+fn projects_with(path: &str) -> Vec<Project> {
     let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
     let mut projects = Vec::new();
-    for release in entries(&releases).iter().filter(|path| path.is_dir()) {
+    for release in entries(&releases) {
+        if !release.join(path).exists() {
+            continue;
+        }
         let project = Project::new();
         let mut copy = Command::new("cp");
         copy.arg("-RP").arg(release.join(".")).arg(project.root());
@@ -151,11 +159,7 @@ fn report_omits_nothing() {
 
 #[test]
 fn show_prints_a_stored_comparison_again() {
-    let mut projects = projects();
-    projects.retain(|project| project.path("store/suite/compare-1").exists());
-    assert!(!projects.is_empty());
-
-    for project in projects {
+    for project in projects_with("store/suite/compare-1") {
         let printed = project.read("store/suite/compare-1/printed.txt");
         let (_heading, output) = printed.split_once('\n').unwrap();
         assert_eq!(project.run("show store/suite/compare-1").stdout, output);
@@ -163,9 +167,23 @@ fn show_prints_a_stored_comparison_again() {
 }
 
 #[test]
+fn files_beside_a_page_still_open() {
+    for project in projects_with("store/suite/compare-1/runs.txt") {
+        assert_eq!(
+            project.run("show suite/compare-1 --json").json(),
+            read_json(&project, "store/suite/compare-1/output.json")
+        );
+
+        let list = project.run("show --list").stdout;
+        assert!(list.contains("suite/compare-1"), "{list}");
+        assert!(!list.contains("broadcast/"), "{list}");
+    }
+}
+
+#[test]
 fn shards_merge_as_they_did() {
-    for project in projects() {
-        // The earlier recordings lack some kinds of shard.
+    for project in projects_with("shards") {
+        // No recording has every kind of shard.
         let kinds = ["suite", "hunt", "lab", "cost", "compare", "tuning", "sweep"].into_iter();
         for kind in kinds.filter(|kind| project.path("shards").join(kind).exists()) {
             let merged = project.run(&format!("merge shards/{kind} --store merged --json"));
@@ -204,21 +222,20 @@ fn shards_merge_as_they_did() {
                 );
             }
             assert_includes(&merged.json(), &expected, kind);
+
+            if kind == "lab" {
+                assert_eq!(
+                    project.read("merged/lab/cells/cells.jsonl").lines().count(),
+                    project.read("store/lab/cells/cells.jsonl").lines().count()
+                );
+            }
         }
-        assert_eq!(
-            project.read("merged/lab/cells/cells.jsonl").lines().count(),
-            project.read("store/lab/cells/cells.jsonl").lines().count()
-        );
     }
 }
 
 #[test]
 fn baselines_still_judge_a_node() {
-    let mut projects = projects();
-    projects.retain(|project| project.path("baseline.json").exists());
-    assert!(!projects.is_empty());
-
-    for project in projects {
+    for project in projects_with("baseline.json") {
         // The stable latency has had another upper end since version 2 of the metrics, so that limit
         // needs a new baseline if the stored one is older.
         let command = "suite cost.toml --no-store --baseline baseline.json";
@@ -248,11 +265,7 @@ fn baselines_still_judge_a_node() {
 
 #[test]
 fn saved_baselines_still_judge_a_node() {
-    let mut projects = projects();
-    projects.retain(|project| project.path("saved.json").exists());
-    assert!(!projects.is_empty());
-
-    for project in projects {
+    for project in projects_with("saved.json") {
         let command = "suite spread.toml --no-store --baseline saved.json";
         let unchanged = project.run(command);
         assert_eq!(unchanged.status, 0, "{unchanged}");
