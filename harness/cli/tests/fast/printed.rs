@@ -1,8 +1,9 @@
 //! Tests of `swelkie show DIR`, which prints the output of a command with a saved page again.
 
 use std::fs;
+use std::path::PathBuf;
 
-use crate::common::project::Project;
+use crate::common::project::{Finished, Project};
 
 const COMPARE: &str = "compare --builtin flood --builtin broken-never-gossip --node-count 3 \
                        --time-limit 1 --seed 1";
@@ -142,26 +143,55 @@ fn list_has_one_row_for_each_command() {
     assert_eq!(kinds("--workload broadcast").len(), runs - 1);
 }
 
+/// Runs an experiment that has a chart of `metric`.
+fn run_experiment(project: &Project, metric: &str) -> Finished {
+    let text =
+        format!("trials = 2\nmetrics = ['{metric}']\n[defaults]\nstrategy = 'flood'\nnodes = 3");
+    project.write("tiny.toml", &text);
+    project.run("lab tiny.toml")
+}
+
+fn charts(project: &Project, directory: &str) -> Vec<PathBuf> {
+    let files = fs::read_dir(project.path(directory)).into_iter().flatten();
+    let paths = files.map(|file| file.unwrap().path());
+    Vec::from_iter(paths.filter(|path| path.extension() == Some("svg".as_ref())))
+}
+
 #[test]
 fn experiment_removes_only_its_own_outdated_charts() {
     let project = Project::new();
-    let run = |metric: &str| {
-        let text = format!(
-            "trials = 2\nmetrics = ['{metric}']\n[defaults]\nstrategy = 'flood'\nnodes = 3"
-        );
-        project.write("tiny.toml", &text);
-        assert_eq!(project.run("lab tiny.toml").status, 0);
-        let files = fs::read_dir(project.path("store/lab/tiny")).unwrap();
-        let paths = files.map(|file| file.unwrap().path());
-        Vec::from_iter(paths.filter(|path| path.extension() == Some("svg".as_ref())))
-    };
-    let first = run("residue");
+    run_experiment(&project, "residue");
+    let first = charts(&project, "store/lab/tiny");
     let copy = project.path("store/lab/tiny/before.svg");
     fs::copy(&first[0], &copy).unwrap();
 
-    let second = run("messages-per-broadcast");
+    run_experiment(&project, "messages-per-broadcast");
+    let second = charts(&project, "store/lab/tiny");
     assert!(
         second.len() == 2 && second.contains(&copy) && !second.contains(&first[0]),
         "{second:?}"
     );
+}
+
+#[test]
+fn edited_chart_is_kept_before_it_is_replaced_or_removed() {
+    for metric in ["residue", "messages-per-broadcast"] {
+        let project = Project::new();
+        run_experiment(&project, "residue");
+        run_experiment(&project, "residue");
+        assert!(charts(&project, "store/lab/replaced").is_empty());
+
+        let chart = &charts(&project, "store/lab/tiny")[0];
+        let edited = "<?xml version=\"1.0\"?>\n<svg><text>my note</text></svg>";
+        fs::write(chart, edited).unwrap();
+        let again = run_experiment(&project, metric);
+        assert_eq!(again.status, 0, "{again}");
+
+        let [current, copies] = ["store/lab/tiny", "store/lab/replaced"].map(|directory| {
+            let paths = charts(&project, directory).into_iter();
+            Vec::from_iter(paths.map(|path| fs::read_to_string(path).unwrap()))
+        });
+        assert_eq!(copies, [edited]);
+        assert!(current.len() == 1 && current[0] != edited, "{current:?}");
+    }
 }

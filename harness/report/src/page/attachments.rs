@@ -1,6 +1,6 @@
 //! The files that are saved beside a page.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use itertools::Itertools as _;
@@ -21,6 +21,8 @@ pub struct Attachments {
     files: Vec<(String, OutputKind, Vec<u8>)>,
     /// The contents of [`RUNS`].
     runs: String,
+    /// The results directory that gets a copy of each file that is replaced or removed.
+    store: Option<PathBuf>,
 }
 
 impl Attachments {
@@ -32,9 +34,17 @@ impl Attachments {
             Some(format!("{}/{}\n", workload.display(), run.display()))
         });
         Attachments {
-            files: Vec::new(),
             runs: names.join(""),
+            ..Attachments::default()
         }
+    }
+
+    /// Keeps a copy in the results directory `store` of each file that is replaced or removed. Use
+    /// this if the page's directory is not new.
+    #[must_use]
+    pub fn keeping_copies(mut self, store: &Path) -> Attachments {
+        self.store = Some(store.to_owned());
+        self
     }
 
     /// Adds a file.
@@ -62,22 +72,34 @@ impl Attachments {
     /// Writes the files. Removes the charts among the `earlier` files of `directory`, whose figures
     /// would otherwise pass for current ones.
     pub(super) fn save(&self, directory: &Path, earlier: &[String]) -> io::Result<()> {
-        for entry in fs::read_dir(directory)? {
-            let path = entry?.path();
-            if earlier
-                .iter()
-                .any(|name| path.file_name() == Some(name.as_ref()))
-                && OutputFile::in_store(&path, OutputKind::Chart).is_ok()
-            {
-                fs::remove_file(path)?;
-            }
-        }
+        let output = |path: &Path, kind| {
+            OutputFile::in_store(path, kind).map(|file| file.keeping_copies(self.store.as_deref()))
+        };
 
+        // Check all files first, so that a refusal leaves every one as it is.
+        let mut files = Vec::new();
+        for (name, kind, contents) in &self.files {
+            files.push((output(&directory.join(name), *kind)?, contents));
+        }
+        for (file, contents) in files {
+            file.write(contents)?;
+        }
         if !self.runs.is_empty() {
             regular_file::write(&directory.join(RUNS), &self.runs)?;
         }
-        for (name, kind, contents) in &self.files {
-            OutputFile::in_store(&directory.join(name), *kind)?.write(contents)?;
+
+        // Look for the names in the directory, because they come from a file and may lead anywhere.
+        let current = self.names();
+        for entry in fs::read_dir(directory)? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let is_outdated = earlier.contains(&name) && !current.contains(&name);
+            if is_outdated
+                && name.ends_with(".svg")
+                && let Ok(chart) = output(&entry.path(), OutputKind::Chart)
+            {
+                chart.remove()?;
+            }
         }
         Ok(())
     }

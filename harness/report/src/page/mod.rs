@@ -163,11 +163,11 @@ impl Page {
     pub fn save(&self, directory: &Path, printed: &str, exit_status: ExitStatus) -> io::Result<()> {
         let [page, entry, text] = self.kind.files(directory)?;
         let earlier = SavedPage::open(directory, &[]).map(|page| page.entry.files);
+        self.attachments
+            .save(directory, &earlier.unwrap_or_default())?;
         text.write(format!("{}\n{printed}", OutputKind::PRINTED_HEADING))?;
         page.write(self.render())?;
-        entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)?;
-        self.attachments
-            .save(directory, &earlier.unwrap_or_default())
+        entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)
     }
 
     pub(crate) fn render_with(&self, additions: &Additions) -> String {

@@ -22,7 +22,8 @@ pub enum OutputKind {
     Baseline,
     /// The table of `swelkie compare --csv`.
     Comparison,
-    /// A chart in an SVG file.
+    /// A chart in an SVG file. An editor may have changed anything in it, so every file counts as
+    /// one. [Keep a copy](super::OutputFile::keeping_copies) wherever one may exist.
     Chart,
     /// The lab's `metrics.csv`.
     Metrics,
@@ -62,9 +63,7 @@ impl OutputKind {
             OutputKind::Comparison => {
                 has_columns(start, &["node", "mode", "validity", "runs", "warnings"])
             }
-            OutputKind::Chart => {
-                start.starts_with("<svg ") && start.contains(r#" class="swelkie-chart" "#)
-            }
+            OutputKind::Chart => true,
             OutputKind::Metrics => has_columns(
                 start,
                 &["strategy", "no-effect", "metric", "value", "cut-off"],

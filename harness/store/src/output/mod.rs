@@ -3,8 +3,8 @@
 //! An [`OutputFile`] replaces only an empty file, or what Swelkie wrote earlier as the same
 //! [kind](OutputKind) of output. Create it before the work starts, so that a refusal wastes nothing.
 //!
-//! Nothing tells whether the user has edited a table or a baseline, so a copy of such a file is
-//! [kept](OutputFile::keeping_copies) before it is replaced.
+//! Nothing tells whether the user has edited a table, a chart or a baseline, so a copy of such a file
+//! is [kept](OutputFile::keeping_copies) before it is replaced.
 //!
 //! A file that the user has named is written in place, as other tools do it. A rename would fail for
 //! a file that is mounted by itself, and would change the file's owner and break its hard links. A
@@ -123,22 +123,20 @@ impl OutputFile {
         written.map_err(|error| cannot_write(&self.path, &error))
     }
 
+    /// Deletes the file, which must be [in a store](OutputFile::in_store).
+    ///
+    /// # Errors
+    /// Returns an error that names the path. If the copy fails, the file stays as it is.
+    pub fn remove(&self) -> io::Result<()> {
+        self.keep_copy(&self.path, &[])
+            .and_then(|_| fs::remove_file(&self.path))
+            .map_err(|error| cannot_write(&self.path, &error))
+    }
+
     fn replace(&self, target: &Path, contents: &[u8]) -> io::Result<()> {
         ensure_replaceable(target, self.kind)?;
 
-        let mut copy = None;
-        if let Some(directory) = &self.copies
-            && self.has_earlier_output()
-        {
-            let earlier = regular_file::read(target)?;
-            if earlier != contents {
-                copy = Some(save_copy(directory, &self.path, &earlier).map_err(|error| {
-                    let text = format!("cannot keep a copy in {}: {error}", directory.display());
-                    io::Error::new(error.kind(), text)
-                })?);
-            }
-        }
-
+        let copy = self.keep_copy(target, contents)?;
         let written = if self.is_named {
             fs::write(target, contents)
         } else {
@@ -151,6 +149,26 @@ impl OutputFile {
             }
             (written, _) => written,
         }
+    }
+
+    /// Keeps a copy of `target`, unless it already has the new `contents`. Returns the copy's path.
+    fn keep_copy(&self, target: &Path, contents: &[u8]) -> io::Result<Option<PathBuf>> {
+        let Some(directory) = &self.copies else {
+            return Ok(None);
+        };
+        if !self.has_earlier_output() {
+            return Ok(None);
+        }
+        let earlier = regular_file::read(target)?;
+        if earlier == contents {
+            return Ok(None);
+        }
+
+        let copy = save_copy(directory, &self.path, &earlier).map_err(|error| {
+            let text = format!("cannot keep a copy in {}: {error}", directory.display());
+            io::Error::new(error.kind(), text)
+        })?;
+        Ok(Some(copy))
     }
 
     /// Returns the regular file to replace, or `None` for a stream. Looks at the path each time,

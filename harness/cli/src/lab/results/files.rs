@@ -20,6 +20,8 @@ const UNFINISHED: &str = "unfinished";
 /// The files that are derived from the results of an experiment.
 pub(crate) struct ResultFiles {
     pub directory: PathBuf,
+    /// The results directory, which keeps the copies of replaced files.
+    pub store: PathBuf,
     pub metrics: OutputFile,
     pub thresholds: OutputFile,
     page: OutputFile,
@@ -38,6 +40,7 @@ impl ResultFiles {
             file(UNFINISHED, OutputKind::Marker)?;
             Ok(ResultFiles {
                 directory: directory.to_owned(),
+                store: store.to_owned(),
                 metrics: file("metrics.csv", OutputKind::Metrics)?.keeping_copies(Some(store)),
                 thresholds: file("thresholds.csv", OutputKind::Thresholds)?
                     .keeping_copies(Some(store)),

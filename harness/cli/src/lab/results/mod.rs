@@ -319,13 +319,14 @@ fn save_page(
         if results.is_partial(experiment) {
             status = status.max(ExitStatus::Inconclusive);
         }
-        page(experiment, results).save(&files.directory, &summary, status)?;
+        page(experiment, results, &files.store).save(&files.directory, &summary, status)?;
     }
     Ok(())
 }
 
-/// Returns the HTML report, which opens with the title and the conclusion.
-fn page(experiment: &Experiment, results: &ExperimentResults) -> Page {
+/// Returns the HTML report for the results directory `store`. It opens with the title and the
+/// conclusion.
+fn page(experiment: &Experiment, results: &ExperimentResults, store: &Path) -> Page {
     let (status, verdict) = results.verdict();
     // Only a problem gets a badge. "Passed" would seem to be about the conclusion, which may well
     // be that a strategy fails.
@@ -348,7 +349,7 @@ fn page(experiment: &Experiment, results: &ExperimentResults) -> Page {
 
     let (body, charts) = html::render(&shown, &results.cells, &results.thresholds);
     Page {
-        attachments: attach(charts),
+        attachments: attach(charts).keeping_copies(store),
         kind: PageKind::Experiment,
         badge,
         subject: experiment.title.clone(),
