@@ -86,7 +86,7 @@ pub(super) fn run(
     }
     // Return the error from measuring first, because it has ended the search.
     outcome?;
-    reported?;
+    reported.map_err(usage_error)?;
 
     match signals.exit_status() {
         Some(status) if !is_finished => {

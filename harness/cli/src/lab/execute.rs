@@ -277,10 +277,12 @@ fn run_or_load<T, R: Record + Clone>(
     // Open the file even to discard it, because that checks that it has nothing but results.
     let mut store = ResultStore::<R>::open(&files.directory).map_err(usage_error)?;
     if flags.from_scratch {
-        store.clear()?;
+        store.clear().map_err(usage_error)?;
     }
     if tasks.iter().any(|task| store.get(&key(task)).is_none()) {
-        progress.suspend(|| files.keep_outdated(&store))?;
+        progress
+            .suspend(|| files.keep_outdated(&store))
+            .map_err(usage_error)?;
     }
 
     let mut results = Vec::new();
@@ -293,7 +295,7 @@ fn run_or_load<T, R: Record + Clone>(
         let Some(result) = execute(index, task)? else {
             break;
         };
-        store.append(&result)?;
+        store.append(&result).map_err(usage_error)?;
         results.push(result);
     }
     Ok(results)

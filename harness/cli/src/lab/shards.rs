@@ -97,7 +97,9 @@ impl RunningShard {
         } else {
             ShardState::Interrupted
         };
-        Ok(self.record.end(state, self.start.elapsed())?)
+        self.record
+            .end(state, self.start.elapsed())
+            .map_err(usage_error)
     }
 }
 
@@ -207,10 +209,10 @@ impl MergedExperiment {
         let mut new_results: Vec<&CellResult> = self.results.cells.iter().collect();
         new_results.retain(|result| store.get(&result.key).is_none());
         if !new_results.is_empty() {
-            self.files.keep_outdated(&store)?;
+            self.files.keep_outdated(&store).map_err(usage_error)?;
         }
         for result in new_results {
-            store.append(result)?;
+            store.append(result).map_err(usage_error)?;
         }
         Ok(())
     }

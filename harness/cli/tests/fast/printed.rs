@@ -195,3 +195,27 @@ fn edited_chart_is_kept_before_it_is_replaced_or_removed() {
         assert!(current.len() == 1 && current[0] != edited, "{current:?}");
     }
 }
+
+#[test]
+fn chart_that_cannot_be_written_is_named_and_left_alone() {
+    let project = Project::new();
+    run_experiment(&project, "residue");
+    let chart = &charts(&project, "store/lab/tiny")[0];
+    let assert_refused = || {
+        let refusal = run_experiment(&project, "residue");
+        let name = chart.file_name().unwrap().to_str().unwrap();
+        assert_eq!(refusal.status, 254, "{refusal}");
+        assert!(refusal.stderr.contains(name), "{refusal}");
+        assert_eq!(fs::read_to_string(chart).unwrap(), "my note");
+    };
+
+    project.write("mine.svg", "my note");
+    fs::remove_file(chart).unwrap();
+    std::os::unix::fs::symlink(project.path("mine.svg"), chart).unwrap();
+    assert_refused();
+
+    // A file is in the place of the directory for the copy.
+    fs::rename(project.path("mine.svg"), chart).unwrap();
+    project.write("store/lab/replaced", "");
+    assert_refused();
+}

@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -54,6 +54,7 @@ const RESULT_PREFIX: &[u8] = b"{\"version\":";
 #[derive(Debug)]
 pub struct ResultStore<R> {
     file: File,
+    path: PathBuf,
     contents: Contents<R>,
 }
 
@@ -74,13 +75,8 @@ impl<R: Record> ResultStore<R> {
     /// version.
     pub fn open(directory: &Path) -> io::Result<ResultStore<R>> {
         let path = directory.join(R::FILE);
-        let (mut file, text) = open_and_read(directory, &path).map_err(|error| {
-            let message = format!(
-                "cannot store results in {}: {error}; choose another directory with --out",
-                path.display()
-            );
-            io::Error::new(error.kind(), message)
-        })?;
+        let (mut file, text) =
+            open_and_read(directory, &path).map_err(|error| cannot_store(&path, &error))?;
 
         let contents = parse(&path, &text)?;
 
@@ -90,7 +86,11 @@ impl<R: Record> ResultStore<R> {
             file.set_len(complete_len as u64)?;
             file.seek(SeekFrom::End(0))?;
         }
-        Ok(ResultStore { file, contents })
+        Ok(ResultStore {
+            file,
+            path,
+            contents,
+        })
     }
 
     /// Returns the result for `key`, if it existed when the store was opened.
@@ -118,7 +118,9 @@ impl<R: Record> ResultStore<R> {
     pub fn clear(&mut self) -> io::Result<()> {
         self.contents.results.clear();
         self.contents.outdated_version = None;
-        self.file.set_len(0)
+        self.file
+            .set_len(0)
+            .map_err(|error| cannot_store(&self.path, &error))
     }
 
     /// Appends a result. When the file is next read, it supersedes any earlier one with its key.
@@ -128,8 +130,19 @@ impl<R: Record> ResultStore<R> {
     pub fn append(&mut self, result: &R) -> io::Result<()> {
         let mut line = serde_json::to_vec(result)?;
         line.push(b'\n');
-        self.file.write_all(&line)
+        self.file
+            .write_all(&line)
+            .map_err(|error| cannot_store(&self.path, &error))
     }
+}
+
+/// Returns `error` with a message that names the file at `path`.
+fn cannot_store(path: &Path, error: &io::Error) -> io::Error {
+    let message = format!(
+        "cannot store results in {}: {error}; choose another directory with --out",
+        path.display()
+    );
+    io::Error::new(error.kind(), message)
 }
 
 /// Opens `path` in `directory` for appending, creates both if necessary, and reads the file.

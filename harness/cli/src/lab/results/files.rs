@@ -1,7 +1,7 @@
 //! The files in the directory of an experiment, and the rules for replacing them.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::{Result, anyhow};
 use swelkie_lab::experiment::store::{Record, ResultStore};
@@ -68,7 +68,7 @@ impl ResultFiles {
     pub(super) fn mark(&self, is_finished: bool) -> io::Result<()> {
         let marker = self.directory.join(UNFINISHED);
         match (is_finished, marker.exists()) {
-            (true, true) => fs::remove_file(marker),
+            (true, true) => OutputFile::in_store(&marker, OutputKind::Marker)?.remove(),
             (false, false) => OutputFile::in_store(&marker, OutputKind::Marker)?.write(""),
             _ => Ok(()),
         }
@@ -79,7 +79,7 @@ impl ResultFiles {
     ///
     /// No later release can derive the report and the CSV files from such results again. They are
     /// therefore copied to names such as `report-v15.html`.
-    pub(crate) fn keep_outdated<R: Record>(&self, store: &ResultStore<R>) -> Result<()> {
+    pub(crate) fn keep_outdated<R: Record>(&self, store: &ResultStore<R>) -> io::Result<()> {
         let Some(version) = store.outdated_version() else {
             return Ok(());
         };

@@ -4,6 +4,7 @@
 
 mod files;
 
+use std::io;
 use std::path::Path;
 
 use anyhow::Result;
@@ -20,6 +21,7 @@ use swelkie_report::parts::Fact;
 use swelkie_report::summary::{SummaryWriter, safe};
 
 use super::ExperimentFlags;
+use crate::error::usage_error;
 use crate::print;
 use crate::terminal::{self, DEFAULT_WIDTH};
 pub(super) use files::ResultFiles;
@@ -180,7 +182,7 @@ pub(crate) fn report_results(
     flags: &ExperimentFlags,
     files: &ResultFiles,
 ) -> Result<ExitStatus> {
-    write_csv(experiment, results, files)?;
+    write_csv(experiment, results, files).map_err(usage_error)?;
 
     let (status, verdict) = results.verdict();
     if !flags.quiet {
@@ -191,7 +193,7 @@ pub(crate) fn report_results(
     }
 
     // Save the page last. Rendering it can be slow, and a second Ctrl-C ends the process at once.
-    save_page(experiment, results, files)?;
+    save_page(experiment, results, files).map_err(usage_error)?;
     Ok(status)
 }
 
@@ -281,15 +283,15 @@ pub(super) fn write_files(
     results: &ExperimentResults,
     files: &ResultFiles,
 ) -> Result<()> {
-    write_csv(experiment, results, files)?;
-    save_page(experiment, results, files)
+    write_csv(experiment, results, files).map_err(usage_error)?;
+    save_page(experiment, results, files).map_err(usage_error)
 }
 
 fn write_csv(
     experiment: &Experiment,
     results: &ExperimentResults,
     files: &ResultFiles,
-) -> Result<()> {
+) -> io::Result<()> {
     if !results.has_page() || results.would_spoil(experiment, files) {
         return Ok(());
     }
@@ -312,7 +314,7 @@ fn save_page(
     experiment: &Experiment,
     results: &ExperimentResults,
     files: &ResultFiles,
-) -> Result<()> {
+) -> io::Result<()> {
     if results.has_page() && !results.would_spoil(experiment, files) {
         let summary = format_summary(experiment, results, files);
         let (mut status, _) = results.verdict();
