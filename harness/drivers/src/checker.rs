@@ -19,7 +19,7 @@ use swelkie_engine::{IncarnationId, ProcessId};
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 
 use crate::platform;
-use crate::programs::{StderrLog, redact};
+use crate::programs::{StderrLog, StdoutRedactor};
 use crate::supervisor::{ProcessEvent, Spawn, Supervisor};
 
 /// The number of bytes of a checker's stdout that are kept.
@@ -155,6 +155,7 @@ struct Process<'a> {
     /// The output that has not been consumed. Output beyond `stdout_limit` bytes is discarded.
     stdout: Vec<u8>,
     stdout_limit: usize,
+    redactor: StdoutRedactor,
     stderr: StderrLog,
 }
 
@@ -195,6 +196,7 @@ impl<'a> Process<'a> {
             stderr_pipe,
             stdout: Vec::new(),
             stdout_limit,
+            redactor: StdoutRedactor::default(),
             stderr: StderrLog::in_memory(),
         })
     }
@@ -273,9 +275,9 @@ impl<'a> Process<'a> {
     /// Reads one chunk from each pipe. Returns `true` if there was any output.
     fn read(&mut self) -> io::Result<bool> {
         let stdout = self.stdout_pipe.read()?;
+        let kept = self.redactor.redact(stdout);
         let room = self.stdout_limit - self.stdout.len();
-        self.stdout
-            .extend_from_slice(&stdout[..stdout.len().min(room)]);
+        self.stdout.extend_from_slice(&kept[..kept.len().min(room)]);
 
         let stderr = self.stderr_pipe.read()?;
         self.stderr.write(stderr)?;
@@ -299,7 +301,7 @@ impl<'a> Process<'a> {
         Ok(CheckerOutput {
             name: self.checker.name.clone(),
             end,
-            stdout: String::from_utf8_lossy(&redact(&self.stdout)).into_owned(),
+            stdout: String::from_utf8_lossy(&self.stdout).into_owned(),
             stderr_tail: self.stderr.tail_excerpt(),
             ends_in_trace: self.stderr.ends_in_trace(),
         })

@@ -231,17 +231,24 @@ fn options_that_the_jvm_announces_are_not_stored() {
 #[test]
 fn options_that_the_jvm_announces_on_stdout_are_not_stored() {
     let project = Project::new();
-    project.write_script(
-        "java",
-        "echo 'Picked up JAVA_TOOL_OPTIONS: hunter2'; exit 1",
-    );
+    let announce = r#"printf 'Picked up JAVA_TOOL_OPTIONS: %s' "$JAVA_TOOL_OPTIONS""#;
+    project.write_script("line", &format!("{announce}; echo; exit 1"));
+    project.write_script("fragment", &format!("{announce}; exit 1"));
+    let node = "test -w echo --init-timeout 60 --bin";
     for test in [
-        "test -w echo --bin ./java",
-        &format!("{TEST} --checker ./java"),
+        format!("{node} ./line"),
+        format!("{node} ./fragment"),
+        format!("{node} ./line --line-limit 1KiB"),
+        format!("{TEST} --checker ./line"),
+        format!("{TEST} --model ./line"),
     ] {
-        let run = project.run(&format!("{test} --node-count 1 --json"));
-        assert!(run.stdout.contains("JAVA_TOOL_OPTIONS"), "{run}");
-        assert!(!run.stdout.contains("hunter2"), "{run}");
+        let line = format!("{test} --node-count 1 --json");
+        let secret = format!("-Da=hunter2 {}\n-Db=hunter2", "x".repeat(2000));
+        let mut test = command(project.root(), &split_words(&line));
+        let output = test.env("JAVA_TOOL_OPTIONS", secret).output().unwrap();
+        let results = text(&output.stdout);
+        assert!(results.contains("JAVA_TOOL_OPTIONS"), "{line}: {results}");
+        assert!(!results.contains("hunter2"), "{line}: {results}");
     }
 }
 

@@ -101,7 +101,7 @@ impl LiveProcess {
             ],
             open_pipes: 0,
             flow: watch::Sender::new(Flow::Normal),
-            lines: LineReader::new(line_limit),
+            lines: LineReader::for_stdout(line_limit),
             killed: false,
             signaled: false,
             exit: None,

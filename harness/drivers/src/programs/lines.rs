@@ -13,6 +13,8 @@ use bytes::Bytes;
 use memchr::{memchr, memrchr};
 use swelkie_engine::{IncarnationId, Input, ProcessInput};
 
+use super::StdoutRedactor;
+
 /// The number of bytes kept of a fragment.
 const FRAGMENT_PREFIX_LEN: usize = 4096;
 /// A line that exceeds the limit by this factor is reported early, because it may never end.
@@ -47,8 +49,7 @@ impl Fragment {
 /// Returns the input that reports a line on a process's stdout.
 pub(crate) fn line_input(id: IncarnationId, line: Result<Bytes, Fragment>) -> Input {
     let event = match line {
-        Ok(line) if line.starts_with(b"{") => ProcessInput::Line(line),
-        Ok(line) => ProcessInput::Line(super::redact(&line).into()),
+        Ok(line) => ProcessInput::Line(line),
         Err(fragment) => ProcessInput::DiscardedLine {
             prefix: fragment.prefix,
             len: fragment.len,
@@ -60,6 +61,8 @@ pub(crate) fn line_input(id: IncarnationId, line: Result<Bytes, Fragment>) -> In
 
 pub(crate) struct LineReader {
     limit: usize,
+    /// The filter through which every byte passes, if the stream is a stdout.
+    redactor: Option<StdoutRedactor>,
     /// The current incomplete line.
     partial: Vec<u8>,
     /// The current incomplete line, if it exceeds the limit.
@@ -91,14 +94,24 @@ impl LineReader {
     pub(crate) fn new(limit: usize) -> LineReader {
         LineReader {
             limit,
+            redactor: None,
             partial: Vec::new(),
             overlong: None,
         }
     }
 
+    /// Creates a reader of a node's stdout, which removes secrets from it.
+    pub(crate) fn for_stdout(limit: usize) -> LineReader {
+        LineReader {
+            redactor: Some(StdoutRedactor::default()),
+            ..LineReader::new(limit)
+        }
+    }
+
     /// Consumes the next chunk of the stream, and returns the lines that it completes.
     pub(crate) fn feed(&mut self, chunk: &[u8]) -> Lines {
-        let (overlong, rest) = self.skip_overlong(chunk);
+        let redacted = self.redactor.as_mut().map(|filter| filter.redact(chunk));
+        let (overlong, rest) = self.skip_overlong(redacted.as_deref().unwrap_or(chunk));
 
         let complete_len = memrchr(b'\n', rest).map_or(0, |last| last + 1);
         let (complete, partial) = rest.split_at(complete_len);

@@ -35,7 +35,7 @@ pub use races::lacks_race_detector;
 pub use resolve::{
     ProgramError, find_shim, is_compiled, resolve_argument, resolve_program, resolve_wrapped,
 };
-pub(crate) use secrets::redact;
+pub(crate) use secrets::StdoutRedactor;
 pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
 

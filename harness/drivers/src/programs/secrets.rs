@@ -1,5 +1,6 @@
 //! Keeps secrets from the environment out of the stored logs.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::env;
 
@@ -73,10 +74,49 @@ impl Redactor {
     }
 }
 
-/// Returns a complete `text` from stdout without the announced values. A script may have redirected
-/// the JVM's stderr there, and the results quote output that is not what they expect.
-pub(crate) fn redact(text: &[u8]) -> Vec<u8> {
-    Redactor::default().redact(text)
+/// A [`Redactor`] for the stdout of a node, a checker or a model. A script may have redirected the
+/// JVM's stderr there, and the results quote output that is not what they expect.
+///
+/// A line that starts with `{` is a message, and is left as it is.
+#[derive(Default)]
+pub(crate) struct StdoutRedactor {
+    redactor: Redactor,
+    /// Whether the current line is a message, or `None` before its first byte.
+    is_message: Option<bool>,
+}
+
+impl StdoutRedactor {
+    /// Returns what is kept of the next `chunk` of the stream. A chunk of messages is not copied.
+    pub(crate) fn redact<'a>(&mut self, chunk: &'a [u8]) -> Cow<'a, [u8]> {
+        let mut kept = Vec::new();
+        let mut copied = 0;
+        let mut start = 0;
+        while start < chunk.len() {
+            let newline = memchr(b'\n', &chunk[start..]);
+            let end = newline.map_or(chunk.len(), |index| start + index + 1);
+
+            if !*self.is_message.get_or_insert(chunk[start] == b'{') {
+                let mut text = self.redactor.redact(&chunk[start..end]);
+                // Keep a newline within a value too, because a message may follow it.
+                if newline.is_some() && !text.ends_with(b"\n") {
+                    text.push(b'\n');
+                }
+                kept.extend_from_slice(&chunk[copied..start]);
+                kept.append(&mut text);
+                copied = end;
+            }
+            if newline.is_some() {
+                self.is_message = None;
+            }
+            start = end;
+        }
+
+        if copied == 0 {
+            return Cow::Borrowed(chunk);
+        }
+        kept.extend_from_slice(&chunk[copied..]);
+        Cow::Owned(kept)
+    }
 }
 
 /// Returns the name of the variable whose announcement `text` ends with, if any.
@@ -103,6 +143,26 @@ mod tests {
                 assert_eq!(String::from_utf8_lossy(&kept), expected, "{size}");
             }
         }
+    }
+
+    #[test]
+    fn messages_on_stdout_stay_whole_wherever_they_are_split() {
+        let text = "Picked up _JAVA_OPTIONS";
+        let message = format!("{{\"echo\": \"{text}: -Da=b\"}}\n");
+        let output = format!("{message}{text}: {{secret\n{message}{text}: secret");
+        let expected = format!("{message}{text}\n{message}{text}");
+        for size in 1..=output.len() {
+            let mut redactor = StdoutRedactor::default();
+            let chunks = output.as_bytes().chunks(size);
+            let kept = Vec::from_iter(chunks.map(|chunk| redactor.redact(chunk))).concat();
+            assert_eq!(String::from_utf8_lossy(&kept), expected, "{size}");
+        }
+
+        let mut redactor = StdoutRedactor::default();
+        assert!(matches!(
+            redactor.redact(message.as_bytes()),
+            Cow::Borrowed(_)
+        ));
     }
 
     #[test]

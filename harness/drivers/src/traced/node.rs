@@ -97,7 +97,7 @@ impl TracedProcess {
             id,
             tracer_index,
             input: InputLog::default(),
-            lines: LineReader::new(line_limit),
+            lines: LineReader::for_stdout(line_limit),
             incomplete_line: IncompleteLine::None,
             reported_closed: ClosedStreams::default(),
             woken: true,
