@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::Assessment;
 use swelkie_checkers::{Anomaly, AnomalyKind, CaveatKind, Class, Validity, Verdict};
-use swelkie_engine::FinishedRun;
+use swelkie_engine::{FinishedRun, ViolationKind};
+use swelkie_protocol::text::list;
 use swelkie_store::report::Cause;
 use swelkie_workloads::FinalReads;
 
@@ -139,6 +140,13 @@ fn describe(
             add_stall_evidence(run, journal, node, &mut anomaly);
         }
     }
+    let is_crash = matches!(
+        anomaly.kind,
+        AnomalyKind::Violation(ViolationKind::Crashed) | AnomalyKind::ClientFailed
+    );
+    if is_crash && !anomaly.from_checker {
+        add_crash_logs(journal, &mut anomaly);
+    }
     if anomaly.kind == AnomalyKind::NoProgress && !anomaly.from_checker {
         add_hang_evidence(run, journal, ruling, &mut anomaly);
     }
@@ -168,6 +176,26 @@ fn describe(
         }
     }
     anomaly
+}
+
+/// Names the crash logs of the process whose crash `anomaly` reports.
+fn add_crash_logs(journal: &JournalAnalysis, anomaly: &mut Anomaly) {
+    /// A supervised node may crash many times.
+    const MAX_NAMED: usize = 3;
+
+    let own = journal
+        .crash_logs
+        .iter()
+        .filter(|log| log.node == anomaly.node);
+    let paths = Vec::from_iter(own.map(|log| log.path.as_str()));
+    if !paths.is_empty() {
+        // The same crash on another node has another path.
+        anomaly
+            .comparable_text
+            .get_or_insert_with(|| anomaly.text.clone());
+        let heading = "\nThe JVM's report of a crash is in the run's directory:";
+        stderr::append(&mut anomaly.text, heading, &list(&paths, MAX_NAMED));
+    }
 }
 
 /// Adds the faults on `node`, its first panic, its unread input and its stacks to the anomaly that

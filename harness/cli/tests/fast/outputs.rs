@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
+use swelkie_report::shell::quote;
 
 use crate::common::project::Project;
 use crate::common::{command, eventually, split_words, text};
@@ -250,6 +251,42 @@ fn options_that_the_jvm_announces_on_stdout_are_not_stored() {
         assert!(results.contains("JAVA_TOOL_OPTIONS"), "{line}: {results}");
         assert!(!results.contains("hunter2"), "{line}: {results}");
     }
+}
+
+#[test]
+fn crash_log_of_a_jvm_is_named_and_loses_only_its_options() {
+    let project = Project::new();
+    let log = "jvm_args: -Da=hunter2\njava_command: Node\n";
+    project.write("mine/hs_err_pid1.log", log);
+    let mine = quote(project.path("mine"));
+    project.write_script(
+        "java",
+        &format!(
+            "read -r init
+             cp {mine}/hs_err_pid1.log hs_err_pid2.log
+             ln {mine}/hs_err_pid1.log \"$SWELKIE_SHARED\"
+             ln -s {mine}/hs_err_pid1.log {mine} \"$SWELKIE_DATA\"
+             exit 1"
+        ),
+    );
+    let test = "test -w echo --bin ./java --node-count 1 --init-timeout 60";
+
+    let run = project.run(test);
+    let path = "nodes/n0/data/hs_err_pid2.log";
+    assert!(run.stdout.contains(path), "{run}");
+    for stored in [path, "shared/hs_err_pid1.log"] {
+        assert_eq!(
+            project.read(&format!("store/latest/{stored}")),
+            log.replace("-Da=hunter2", "(removed by Swelkie)")
+        );
+    }
+    assert_eq!(project.read("mine/hs_err_pid1.log"), log);
+
+    for option in ["--no-store", "--keep none", "--cwd mine"] {
+        let run = project.run(&format!("{test} {option}"));
+        assert!(run.status == 1 && !run.stdout.contains("hs_err"), "{run}");
+    }
+    assert_eq!(project.read("mine/hs_err_pid2.log"), log);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 pub(crate) mod antithesis;
 mod command;
 pub(crate) mod crash;
+pub mod crash_logs;
 mod excerpt;
 mod files;
 mod lines;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
+use swelkie_analysis::check::CrashLog;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
 use swelkie_drivers::programs::{self, Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
@@ -17,13 +18,14 @@ use swelkie_engine::{
     Config, Engine, EventCount, FinishedRun, Input, LoggedPanic, ProcessKind, UnreadInput,
 };
 use swelkie_nodes::registry::ParsedSpec;
-use swelkie_spec::UsageError;
+use swelkie_spec::{Keep, UsageError};
 use swelkie_store::report::{MergedTrace, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::Store;
 use swelkie_store::{RunError, Watcher};
 
 use super::console_log::ConsoleLog;
+use super::crash_logs;
 use super::recorder::Recorder;
 use crate::plan::{Nodes, Resolved};
 
@@ -47,6 +49,8 @@ pub(super) struct DriverReport {
     pub stacks: BTreeMap<usize, String>,
     /// The input that simulated nodes have left unread, by node index.
     pub unread_input: BTreeMap<usize, UnreadInput>,
+    /// The crash logs that are stored with the run.
+    pub crash_logs: Vec<CrashLog>,
     pub warnings: Vec<Warning>,
     trace: Option<Trace>,
     circumstances: Vec<Circumstance>,
@@ -164,7 +168,17 @@ fn run_processes(
     let directory = recorder.store.directory();
     let directory = directory.expect("a run of processes has a directory");
     let settings = program_settings(resolved, processes, directory.to_owned())?;
-    drive_processes(engine, resolved, &settings, recorder)
+    let result = drive_processes(engine, resolved, &settings, recorder);
+
+    // Redact the logs even if the driver has failed, because the directory is kept then too.
+    let mut warnings = Vec::new();
+    let logs = crash_logs::redact(&settings.run_dir, engine, &mut warnings);
+    let mut driver = result?;
+    driver.warnings.extend(warnings);
+    if !settings.temporary && resolved.spec.keep() != Keep::None {
+        driver.crash_logs = logs;
+    }
+    Ok(driver)
 }
 
 fn program_settings(

@@ -8,6 +8,7 @@
 //! ```
 
 mod console_log;
+mod crash_logs;
 mod drive;
 mod files;
 mod recorder;

@@ -35,6 +35,7 @@ pub(super) fn check(
 ) -> CheckResult {
     let panics = std::mem::take(&mut execution.driver.panics);
     let stacks = execution.driver.stacks.clone();
+    let crash_logs = std::mem::take(&mut execution.driver.crash_logs);
     let unread_input = std::mem::take(&mut execution.driver.unread_input);
     let virtual_time = execution.driver.virtual_time.as_ref();
     let paused_threads = virtual_time.is_some_and(|time| time.paused_threads);
@@ -73,6 +74,7 @@ pub(super) fn check(
             JournalAnalysis {
                 panics,
                 stacks,
+                crash_logs,
                 unread_input,
                 paused_threads,
                 ..analysis
