@@ -83,7 +83,8 @@ pass any option that `swelkie test --help` lists, such as --time-limit 5.
 {scoreboard}
 Exit status: 0 every run is valid, 1 a contender lost a value, missed a limit or failed, 2 unknown
 or incomplete, 254 usage error, 255 internal error, 130 or 143 interrupted. Once --vary has a
-confirmed winner, the lost values and missed limits of the other contenders do not count."
+confirmed winner, the lost values and missed limits of the other contenders do not count. With
+--all, lost values do not count if a strategy does not promise to survive the faults of that run."
     )
 }
 

@@ -16,9 +16,10 @@ use swelkie_store::ExitStatus;
 use swelkie_store::output::OutputKind;
 
 use super::charts::parse_numbers;
+use super::ci::Excuse;
 use super::contender::{Contender, reports};
 use super::decision::Standing;
-use super::{Confirmation, Extent, Gap, Ranking, RankingMetric};
+use super::{Confirmation, Extent, Gap, Ranking, RankingKind, RankingMetric};
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
 use crate::suite::failures::{next_command, skipped_sections, verdict_label};
@@ -67,16 +68,14 @@ impl Ranking<'_> {
         self.terminal_table().write(out);
 
         out.blank_line();
-        for section in self.failures(Medium::Terminal) {
+        for section in self.failures() {
             section.write(out);
         }
         write_facts(out, &Vec::from_iter(self.details()));
         write_facts(out, &self.facts());
         write_seeds(out, &self.results);
 
-        let tests = self.results.tests.iter().zip(self.nodes());
-        let tests = tests.filter_map(|(test, node)| self.is_guaranteed(node).then_some(test));
-        for section in skipped_sections(tests) {
+        for section in skipped_sections(&self.results.tests) {
             out.blank_line();
             section.write(out);
         }
@@ -108,7 +107,7 @@ impl Ranking<'_> {
                 (page::section("charts", "Trade-offs", gallery(&charts)))
             }
             @if !table.is_empty() { (page::section("contenders", "Contenders", table.render(Some(store)))) }
-            @for section in self.failures(Medium::Page) { (section.render(store)) }
+            @for section in self.failures() { (section.render(store)) }
             @for section in skipped_sections(&self.results.tests) { (section.render(store)) }
             (page::warnings(&self.warnings()))
         };
@@ -184,11 +183,10 @@ impl Ranking<'_> {
     }
 
     /// Returns a section for each contender that has failed.
-    fn failures(&self, medium: Medium) -> Vec<Section<'_>> {
+    fn failures(&self) -> Vec<Section<'_>> {
         let mut sections = Vec::new();
         for (node, standing) in self.rows() {
             if standing == Standing::Failed
-                && (medium == Medium::Page || self.is_guaranteed(node))
                 && let Some((_, run)) = node.worst_run()
             {
                 let place = node
@@ -210,10 +208,14 @@ impl Ranking<'_> {
 
     /// Returns the command that shows the run that went most wrong, if any did.
     fn details(&self) -> Option<Fact> {
-        let rows = self.rows().filter(|(node, _)| self.is_guaranteed(node));
-        let runs = rows.filter_map(|(node, standing)| Some((standing, node.worst_run()?.1)));
-        let (_, run) = runs.min_by_key(|&(standing, _)| std::cmp::Reverse(standing))?;
-        Some(next_command(run))
+        let mut runs = self.judged_runs();
+        runs.retain(|judged| judged.falls_short && judged.excuse != Some(Excuse::NotPromised));
+        let worst = runs.iter().min_by_key(|judged| {
+            let own_worst = judged.node.worst_run();
+            let is_own_worst = own_worst.is_some_and(|(_, run)| std::ptr::eq(run, judged.run));
+            std::cmp::Reverse((judged.standing, is_own_worst))
+        })?;
+        Some(next_command(worst.run))
     }
 
     fn facts(&self) -> Vec<Fact> {
@@ -224,22 +226,19 @@ impl Ranking<'_> {
             .collect()
     }
 
-    /// Says why the exit status is not 0, if there is a choice on every network.
+    /// Says why the exit status is not 0, in a survey or if there is a choice on every network.
     fn explain_exit_status(&self) -> Option<Fact> {
         let status = self.results.exit_status;
         let mut decisions = self.networks.iter().map(|network| &network.decision);
-        if status == ExitStatus::Success || decisions.clone().any(|each| each.winner().is_none()) {
+        let needs_reason = self.rules.kind == RankingKind::Survey
+            || decisions.clone().all(|each| each.winner().is_some());
+        if status == ExitStatus::Success || !needs_reason {
             return None;
         }
 
-        let mut judged = self.judged_runs();
-        judged.retain(|run| run.status == status);
-        let mut rows = self.rows().collect_vec();
-        rows.retain(|(node, _)| {
-            judged
-                .iter()
-                .any(|run| std::ptr::eq(run.node.test, node.test))
-        });
+        let mut runs = self.judged_runs();
+        runs.retain(|judged| judged.status == status);
+        let rows = Vec::from_iter(runs.iter().map(|judged| (judged.node, judged.standing)));
         if rows.is_empty() {
             return None;
         }
@@ -266,8 +265,7 @@ impl Ranking<'_> {
     /// Returns the badge of the page, or `None` unless a contender failed, none qualifies, or the
     /// results are incomplete. Lost values and missed limits do not count as failures here.
     fn badge(&self) -> Option<Badge> {
-        let rows = self.rows().filter(|(node, _)| self.is_guaranteed(node));
-        let standings = rows.map(|(_, standing)| standing).collect_vec();
+        let standings = self.rows().map(|(_, standing)| standing).collect_vec();
         if standings.contains(&Standing::Failed) {
             return Some(Badge::Failed);
         }

@@ -116,7 +116,7 @@ pub enum RankingKind {
     /// A comparison of chosen nodes. Its exit status is 0 only if all of them are valid.
     Comparison,
     /// A survey of all strategies. It is sorted by fault tolerance first, and its exit status
-    /// ignores invalid runs of probabilistic strategies, which do not guarantee delivery.
+    /// ignores the lost values of a strategy that does not promise to survive the faults of the run.
     Survey,
 }
 
@@ -296,13 +296,6 @@ impl<'a> Ranking<'a> {
         let is_unconfirmed = answers.any(|answer| matches!(answer, Answer::Confirm { .. }));
         (is_unconfirmed && self.rules.has_other_tests && self.extent == Extent::Merged)
             .then_some(Gap::OtherTests)
-    }
-
-    /// Returns `true` unless `node` is a probabilistic strategy in a survey, whose failures do not
-    /// count toward the exit status.
-    fn is_guaranteed(&self, node: &Contender) -> bool {
-        self.rules.kind == RankingKind::Comparison
-            || node.entry.tolerance != Tolerance::Probabilistic
     }
 }
 
