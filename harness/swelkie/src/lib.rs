@@ -151,7 +151,9 @@ pub mod internal {
     pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER, is_maelstrom_alias};
     pub use crate::interrupt::Interrupt;
     pub use crate::maelstrom::maelstrom_switches;
-    pub use crate::plan::{Plan, ValueLabels, check_models, model_program, node_command};
+    pub use crate::plan::{
+        Plan, ValueLabels, check_models, model_program, node_command, sampling_fanout,
+    };
     pub use crate::run::postpone_html;
     pub use crate::stored::{
         MissingInitialData, changed_initial_data, check_registered, stored_harness, stored_spec,

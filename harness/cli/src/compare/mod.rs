@@ -4,6 +4,7 @@
 mod confirm;
 mod dry_run;
 mod networks;
+mod survey;
 mod template;
 mod vary;
 
@@ -379,7 +380,7 @@ impl CompareArguments {
         let seed = base_spec.seed().0;
         // Run to the end even after a violation, so that every node is measured over the same load.
         base_spec.run_to_end = Some(true);
-        let contenders = self.contenders(&base_spec, &harness.registry);
+        let contenders = self.contenders(&base_spec, harness);
         if contenders.is_empty() {
             bail_usage!(
                 "nothing to compare\n\
@@ -527,7 +528,7 @@ impl CompareArguments {
     }
 
     /// Returns the strategies of `--all`, then the built-in nodes, then the programs.
-    fn contenders(&self, shared: &RunSpec, registry: &Registry) -> Vec<Contender> {
+    fn contenders(&self, shared: &RunSpec, harness: &Harness) -> Vec<Contender> {
         // A suite's own node is a contender only if the command line names none.
         let own_builtin = if self.names_contenders() {
             None
@@ -535,16 +536,14 @@ impl CompareArguments {
             shared.builtin.clone()
         };
 
-        // `--all` leaves out the strategies that exist to demonstrate a message storm. They would
-        // take most of the time, only to fail.
-        let strategies = registry
-            .entries()
-            .filter(|entry| self.all && entry.is_strategy() && !entry.causes_storm)
-            .map(|entry| entry.name.to_owned());
-        let builtins = strategies
-            .chain(self.test.flags.builtins.clone())
-            .chain(own_builtin)
-            .map(|name| self.builtin(name, shared, registry));
+        let mut names = Vec::new();
+        if self.all {
+            names = self.survey_strategies(shared, harness);
+        }
+        names.extend(self.test.flags.builtins.iter().cloned().chain(own_builtin));
+        let builtins = names
+            .into_iter()
+            .map(|name| self.builtin(name, shared, &harness.registry));
 
         let programs = shared.bin().iter().map(|program| {
             let name = program.to_argument().to_string_lossy().into_owned();

@@ -650,6 +650,37 @@ fn all_strategies_run_the_scoreboard_workload() {
 }
 
 #[test]
+fn survey_lowers_only_a_fanout_that_would_pick_all_peers() {
+    for (options, nodes) in [
+        (
+            "",
+            [
+                "sample:fanout=2,among=neighbors",
+                "sample-rounds:fanout=2,among=neighbors",
+            ],
+        ),
+        ("--topology total", ["sample", "sample-rounds"]),
+        (
+            "--topology total --node-count 3",
+            ["sample:fanout=1", "shared-with"],
+        ),
+        (
+            "--builtin sample:fanout=2",
+            ["sample:among=neighbors", "sample:fanout=2,among=neighbors"],
+        ),
+    ] {
+        let plan = Project::new().run(&format!("compare --all --dry-run {options}"));
+        for node in nodes {
+            let line = format!(": --builtin {node} ");
+            assert!(
+                plan.stdout.replace('\n', " ").contains(&line),
+                "{node}: {plan}"
+            );
+        }
+    }
+}
+
+#[test]
 #[ignore = "slow"]
 fn all_strategies_are_sorted_by_fault_tolerance() {
     let directory = tempfile::tempdir().unwrap();

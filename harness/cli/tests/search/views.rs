@@ -64,6 +64,7 @@ fn all_views_of_a_survey_agree() {
         "{run}"
     );
     assert!(!run.stdout.contains("swelkie show"), "{run}");
+    assert!(!run.stdout.contains("has no effect"), "{run}");
 }
 
 #[test]

@@ -61,16 +61,8 @@ pub(crate) fn ignored_options(spec: &RunSpec, registry: &Registry) -> Vec<Key> {
 /// so that it always picks all of them.
 pub(crate) fn describe_saturated_sample(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = parse_node(spec, registry)?;
-    let names = super::node_ids(spec);
-    let others = names.len() - 1;
-    let peers = if node.follows_topology()? {
-        let topology = build_topology(spec, &names).ok()??;
-        (0..names.len())
-            .map(|index| topology.neighbors(index).len())
-            .max()?
-    } else {
-        others
-    };
+    let others = super::node_ids(spec).len() - 1;
+    let peers = most_peers(spec, &node)?;
 
     let parameter = node.saturated_parameter(peers as u32)?;
     let remedy = match node.saturated_parameter(others as u32) {
@@ -82,6 +74,28 @@ pub(crate) fn describe_saturated_sample(spec: &RunSpec, registry: &Registry) -> 
         "`{parameter}` has no effect, because a node has at most {} and picks all; lower it, or {remedy}",
         counted(peers as u64, "peer", "peers")
     ))
+}
+
+/// Returns a fanout that leaves out some peers, if the fanout of the built-in node would pick all.
+#[must_use]
+pub fn sampling_fanout(spec: &RunSpec, registry: &Registry) -> Option<usize> {
+    let node = parse_node(spec, registry)?;
+    let peers = most_peers(spec, &node)?;
+    node.saturated_parameter(peers as u32)?;
+    // One less than all would not do, because a node already skips the peer that sent the value.
+    (peers > 1).then_some(peers / 2)
+}
+
+/// Returns the largest number of peers among which any instance of `node` chooses.
+fn most_peers(spec: &RunSpec, node: &ParsedSpec) -> Option<usize> {
+    let names = super::node_ids(spec);
+    if !node.follows_topology()? {
+        return Some(names.len() - 1);
+    }
+    let topology = build_topology(spec, &names).ok()??;
+    (0..names.len())
+        .map(|index| topology.neighbors(index).len())
+        .max()
 }
 
 /// Returns a warning for each of the [`ignored_options`].

@@ -42,6 +42,7 @@ use self::timeouts::Timeouts;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
+pub use builtin::sampling_fanout;
 pub(crate) use builtin::{describe_saturated_sample, ignored_options, ignores_topology};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, command_lines, passed_variables, user_commands};

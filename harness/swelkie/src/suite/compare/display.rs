@@ -19,7 +19,7 @@ use super::charts::parse_numbers;
 use super::ci::Excuse;
 use super::contender::{Contender, reports};
 use super::decision::Standing;
-use super::{Confirmation, Extent, Gap, Ranking, RankingKind, RankingMetric};
+use super::{Confirmation, Extent, Gap, Ranking, RankingKind, RankingMetric, Tolerance};
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
 use crate::suite::failures::{next_command, skipped_sections, verdict_label};
@@ -354,6 +354,15 @@ impl Ranking<'_> {
     fn saturated_samples(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for node in self.nodes() {
+            // A survey has to leave the parameters of a strategy alone if its row makes a promise.
+            let has_promise = !matches!(
+                node.entry.tolerance,
+                Tolerance::Unknown | Tolerance::Probabilistic
+            );
+            if self.rules.kind == RankingKind::Survey && has_promise {
+                continue;
+            }
+
             // Check every run, because a random topology differs between runs.
             let texts: Option<Vec<String>> = reports(node.runs)
                 .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
