@@ -10,9 +10,10 @@ mod vary;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
@@ -167,6 +168,8 @@ struct NamedCommand {
     name: String,
     program: String,
     arguments: Vec<String>,
+    /// `true` if the text before `=` has a space but no path, so that it may be meant as a name.
+    may_have_spaced_name: bool,
 }
 
 fn parse_contender(text: &str) -> Result<NamedCommand, &'static str> {
@@ -185,6 +188,9 @@ fn parse_contender(text: &str) -> Result<NamedCommand, &'static str> {
         name: name.to_owned(),
         program: words.next().ok_or("expected a program and its arguments")?,
         arguments: words.collect(),
+        may_have_spaced_name: text
+            .split_once('=')
+            .is_some_and(|(start, _)| start.contains(' ') && !start.contains('/')),
     })
 }
 
@@ -457,7 +463,7 @@ impl CompareArguments {
                     error,
                     ..
                 }) if is_named(&name) => {
-                    bail_usage!("--contender {}: {error}", name.escape_debug())
+                    return Err(self.explain_unusable_program(contender, &error));
                 }
                 Err(
                     UsageError::NoProgram { key: Key::Bin, .. }
@@ -491,6 +497,25 @@ impl CompareArguments {
         check_same_workload(&contenders, &plans)?;
         check_effect(network, &plans)?;
         Ok(tests)
+    }
+
+    /// Returns the error for a `--contender` whose program cannot be run, for the given `reason`.
+    fn explain_unusable_program(
+        &self,
+        contender: &Contender,
+        reason: &dyn Display,
+    ) -> anyhow::Error {
+        let given = contender.varied_node.as_ref().unwrap_or(&contender.name);
+        let mut commands = self.contender.iter();
+        let name = contender.name.escape_debug();
+        if commands.any(|each| each.name == *given && each.may_have_spaced_name) {
+            return usage_error(anyhow!(
+                "--contender {name}: a name cannot contain spaces\n\
+                 help: use hyphens, as in --contender 'my-node=./node'\n\
+                 help: if all of it is the command, check its program: {reason}"
+            ));
+        }
+        usage_error(anyhow!("--contender {name}: {reason}"))
     }
 
     /// Returns `true` if the command line names a node to compare.

@@ -617,6 +617,17 @@ fn quiet_output_includes_the_seed() {
 }
 
 #[test]
+fn name_with_a_space_is_told_apart_from_a_missing_program() {
+    let project = Project::new();
+    for (contender, is_about_name) in [("my node=./node", true), ("./missing k=1", false)] {
+        let refusal = project.run(&format!("compare --contender '{contender}'"));
+        assert_eq!(refusal.status, 254, "{refusal}");
+        let names_spaces = refusal.stderr.contains("a name cannot contain spaces");
+        assert_eq!(names_spaces, is_about_name, "{refusal}");
+    }
+}
+
+#[test]
 fn all_strategies_run_the_scoreboard_workload() {
     let directory = tempfile::tempdir().unwrap();
     let output = compare(directory.path(), "--all --dry-run --seed 1");
