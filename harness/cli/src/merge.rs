@@ -114,8 +114,8 @@ fn report_suite(
     let SuiteShard { kind, tests, runs } = &merge.results;
     let suite = Suite::new(&merge.title(), tests.clone(), output);
     let mut runner = Runner::new(&suite, output, harness, reporter)?;
+    runner.adopt(runs);
     let mut results = Results::new(&suite.title, tests, runs, None, merge.wall);
-
     results.set_shard_problems(&merge.problems);
 
     let rules = match *kind {
@@ -157,9 +157,10 @@ fn report_hunt(
     } = &merge.results;
     let suite = Suite::new(&merge.title(), tests.clone(), output);
     let runner = Runner::new(&suite, output, harness, reporter)?;
+    runner.adopt(&report.runs);
 
     let mut results = Results::new(&suite.title, tests, &report.runs, None, merge.wall);
     results.exit_status = report.exit_status();
     results.set_shard_problems(&merge.problems);
-    hunt::publish(report, &[], &results, spec, harness, runner)
+    hunt::publish(report, &results, spec, harness, runner)
 }

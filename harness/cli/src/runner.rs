@@ -22,7 +22,7 @@ use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_checkers::Validity;
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
-use swelkie_report::page::{JSON, Page};
+use swelkie_report::page::{JSON, Page, save_runs};
 use swelkie_report::render::REPORT;
 use swelkie_report::summary::baseline::overview;
 use swelkie_report::summary::{SummaryWriter, safe};
@@ -194,6 +194,8 @@ pub(crate) struct Runner<'a> {
     pub report_skipped: bool,
     /// The file of `--save-baseline`.
     pub baseline_file: Option<OutputFile>,
+    /// The place of the page, once it has been saved.
+    page: Option<PageSlot>,
 }
 
 impl<'a> Runner<'a> {
@@ -217,6 +219,7 @@ impl<'a> Runner<'a> {
             keep_reports: false,
             report_skipped: true,
             baseline_file: None,
+            page: None,
         })
     }
 
@@ -323,6 +326,13 @@ impl<'a> Runner<'a> {
         runs
     }
 
+    /// Makes the `runs` of merged shards count as this command's own.
+    pub(crate) fn adopt(&self, runs: &[RunResult]) {
+        for directory in runs.iter().filter_map(RunResult::directory) {
+            self.harness.own_runs.add(directory);
+        }
+    }
+
     /// Points `latest` at the first failed run, or else at the worst run of a limit that was not
     /// met. Scripts and commands such as `swelkie show` take their run from there, and a run that
     /// started later may have passed.
@@ -404,9 +414,10 @@ impl<'a> Runner<'a> {
 
         if let Some(slot) = slot {
             if let Err(error) = Baseline::save(results, &slot.directory) {
-                warn_about_page(slot.store, &error);
+                warn_about_page(&slot.store, &error);
             }
-            slot.save(
+            self.save_page(
+                slot,
                 |store| suite::page(results, store),
                 json,
                 write,
@@ -440,7 +451,8 @@ impl<'a> Runner<'a> {
         self.reporter.finish(ranking.results.exit_status);
 
         if let Some(slot) = slot {
-            slot.save(
+            self.save_page(
+                slot,
                 |store| ranking.page(store),
                 json,
                 write,
@@ -448,6 +460,39 @@ impl<'a> Runner<'a> {
             );
         }
         Ok(())
+    }
+
+    /// Saves the page that `render` returns for the store, the outputs of `json` and `write`, and the
+    /// exit status.
+    pub(crate) fn save_page(
+        &mut self,
+        slot: PageSlot,
+        render: impl FnOnce(&Path) -> Page,
+        json: impl FnOnce() -> Value,
+        write: impl FnOnce(&mut SummaryWriter),
+        status: ExitStatus,
+    ) {
+        // First render the HTML reports of runs that have been postponed, because the page links
+        // only to reports that exist.
+        signals::render_postponed();
+        let printed = format_output(false, write);
+        let mut page = render(&slot.store);
+        page.attachments
+            .add(JSON, OutputKind::Baseline, format!("{:#}\n", json()));
+        match page.save(&slot.directory, &printed, status) {
+            Ok(()) => self.page = Some(slot),
+            Err(error) => warn_about_page(&slot.store, &error),
+        }
+        self.save_own_runs();
+    }
+
+    /// Names the runs that the command has stored so far beside its page, if it has one.
+    fn save_own_runs(&self) {
+        if let Some(PageSlot { store, directory }) = &self.page
+            && let Err(error) = save_runs(directory, &self.harness.own_runs.names_in(store))
+        {
+            warn_about_page(store, &error);
+        }
     }
 
     /// Returns the test cases for CI reports: one per run, and one for each problem that belongs to
@@ -475,7 +520,10 @@ impl<'a> Runner<'a> {
             runs.find(|run| run.exit_status == ExitStatus::Failure && run.mismatch.is_some());
         match invalid.and_then(|run| run.directory.as_deref()) {
             Some(directory) if should_shrink => {
-                shrink::shrink_after_run(directory, results.exit_status, jobs, harness)
+                let status =
+                    shrink::shrink_after_run(directory, results.exit_status, jobs, harness);
+                self.save_own_runs();
+                status
             }
             _ => Ok(results.exit_status),
         }
@@ -484,42 +532,24 @@ impl<'a> Runner<'a> {
 
 /// The directory for an HTML page of results. It is created first, so that the summary can print
 /// the page's path before the page is rendered. A failure to write the page is only a warning.
-pub(crate) struct PageSlot<'a> {
-    pub store: &'a Path,
+pub(crate) struct PageSlot {
+    pub store: PathBuf,
     pub directory: PathBuf,
 }
 
-impl<'a> PageSlot<'a> {
-    fn create(results: &Results, store: &'a Path) -> Option<PageSlot<'a>> {
+impl PageSlot {
+    fn create(results: &Results, store: &Path) -> Option<PageSlot> {
         let directory = suite::create_page_directory(results, store)
             .inspect_err(|error| warn_about_page(store, error))
             .ok()?;
-        Some(PageSlot { store, directory })
+        Some(PageSlot {
+            store: store.to_owned(),
+            directory,
+        })
     }
 
     fn path(&self) -> PathBuf {
         self.directory.join(REPORT)
-    }
-
-    /// Saves the page that `render` returns for the store, the outputs of `json` and `write`, and the
-    /// exit status.
-    pub(crate) fn save(
-        self,
-        render: impl FnOnce(&Path) -> Page,
-        json: impl FnOnce() -> Value,
-        write: impl FnOnce(&mut SummaryWriter),
-        status: ExitStatus,
-    ) {
-        // First render the HTML reports of runs that have been postponed, because the page links
-        // only to reports that exist.
-        signals::render_postponed();
-        let printed = format_output(false, write);
-        let mut page = render(self.store);
-        page.attachments
-            .add(JSON, OutputKind::Baseline, format!("{:#}\n", json()));
-        if let Err(error) = page.save(&self.directory, &printed, status) {
-            warn_about_page(self.store, &error);
-        }
     }
 }
 

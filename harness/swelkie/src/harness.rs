@@ -9,6 +9,7 @@ use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
 use swelkie_spec::{Faults, Key, RunSpec, Variable};
 use swelkie_store::report::SuiteTest;
+use swelkie_store::store::OwnRuns;
 
 use crate::build_watch::BuildWatch;
 use crate::environment::Environment;
@@ -51,6 +52,9 @@ pub struct Harness {
     /// The versions of the programs that the runs so far have tested.
     #[doc(hidden)]
     pub build: BuildWatch,
+    /// The runs that have been started with these settings, or with a clone of them.
+    #[doc(hidden)]
+    pub own_runs: OwnRuns,
     /// The test that the runs belong to, which their results record.
     #[doc(hidden)]
     pub suite_test: Option<SuiteTest>,
@@ -75,6 +79,7 @@ impl Default for Harness {
             max_operations: EngineOptions::default().max_operations,
             interrupt: None,
             build: BuildWatch::default(),
+            own_runs: OwnRuns::default(),
             suite_test: None,
             expectation: None,
             postpones_discard: false,

@@ -18,7 +18,7 @@ use swelkie::suite::Results;
 use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::traced;
 use swelkie_report::ci;
-use swelkie_report::page::{Attachments, Page, PageKind};
+use swelkie_report::page::PageKind;
 use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
@@ -176,25 +176,19 @@ fn run_and_report(
     if arguments.flags.stress.count.is_some() && !arguments.runner.quiet {
         terminal::note("a hunt starts with a few simple runs, which --stress-count does not count");
     }
-    let (report, announced) = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
+    let report = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
 
     let mut results = runner.results(&report.runs);
     // Use the hunt's own exit status. Unlike a suite, a hunt can pass although some runs have no
     // verdict.
     results.exit_status = report.exit_status();
-    let status = publish(&report, &announced, &results, &spec, harness, runner)?;
+    let status = publish(&report, &results, &spec, harness, runner)?;
     crate::stale::warn_if_outdated([&spec]);
     Ok(status)
 }
 
-/// Executes the hunt of `spec`. Also returns the directories of the runs that it has announced.
-/// A shard records its results.
-fn search(
-    hunt: &Hunt,
-    spec: &RunSpec,
-    runner: &mut Runner,
-    quiet: bool,
-) -> Result<(HuntReport, Vec<PathBuf>)> {
+/// Executes the hunt of `spec`. A shard records its results.
+fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Result<HuntReport> {
     let work = ShardResults::Hunt(Box::new(HuntShard {
         spec: spec.clone(),
         tests: hunt.tests().to_vec(),
@@ -205,16 +199,11 @@ fn search(
     let observer = IncrementalFindings {
         progress: SearchProgress::new(quiet, &runner.signals),
         reporter: Mutex::new(&mut *runner.reporter),
-        announced: Mutex::default(),
         spec,
     };
     let result = hunt.run(&observer);
     observer.progress.clear();
     let report = result?;
-    let announced = observer
-        .announced
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner);
 
     if let Some(mut record) = record {
         if let ShardResults::Hunt(shard) = &mut record.results {
@@ -222,15 +211,13 @@ fn search(
         }
         runner.end_shard(record);
     }
-    Ok((report, announced))
+    Ok(report)
 }
 
 /// Writes each finding to the JUnit file before it is printed.
 struct IncrementalFindings<'a> {
     progress: SearchProgress<'a>,
     reporter: Mutex<&'a mut Reporter>,
-    /// The directories of the first runs of the findings.
-    announced: Mutex<Vec<PathBuf>>,
     spec: &'a RunSpec,
 }
 
@@ -242,12 +229,6 @@ impl Observer for IncrementalFindings<'_> {
             directory,
         } = event
         {
-            let mut announced = self
-                .announced
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            announced.extend(directory.map(Path::to_owned));
-
             let headline = match directory {
                 Some(directory) => format!("{cause}, stored in {}", directory.display()),
                 None => cause.to_owned(),
@@ -277,11 +258,10 @@ impl Observer for IncrementalFindings<'_> {
 /// Writes the CI reports, prints the results, and then renders the HTML. Returns the exit status.
 pub(crate) fn publish(
     report: &HuntReport,
-    announced: &[PathBuf],
     results: &Results,
     spec: &RunSpec,
     harness: &Harness,
-    runner: Runner,
+    mut runner: Runner,
 ) -> Result<ExitStatus> {
     let summary = output::summary(report, results.shard_problems, spec, harness);
     let mut cases = output::ci_cases(results, spec, &summary);
@@ -311,22 +291,15 @@ pub(crate) fn publish(
     runner.reporter.finish(results.exit_status);
 
     let store = spec.store();
-    let mut runs = Vec::from_iter(announced.iter().map(PathBuf::as_path));
-    runs.extend(report.runs.iter().filter_map(|run| run.directory()));
-    for finding in &report.findings {
-        runs.extend(finding.report.run.directory.as_deref());
-        runs.extend(finding.symptoms.values().map(PathBuf::as_path));
-    }
-    let render = |store: &Path| Page {
-        attachments: Attachments::of_runs(runs.into_iter()),
-        ..summary.page(store, results.exit_status, results.wall)
-    };
+    let render = |store: &Path| summary.page(store, results.exit_status, results.wall);
     match &directory {
-        Ok(directory) => PageSlot {
-            store,
-            directory: directory.clone(),
+        Ok(directory) => {
+            let slot = PageSlot {
+                store: store.to_owned(),
+                directory: directory.clone(),
+            };
+            runner.save_page(slot, render, json, write, results.exit_status);
         }
-        .save(render, json, write, results.exit_status),
         Err(error) => warn_about_page(store, error),
     }
 

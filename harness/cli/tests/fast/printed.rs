@@ -143,6 +143,25 @@ fn list_has_one_row_for_each_command() {
     assert_eq!(kinds("--workload broadcast").len(), runs - 1);
 }
 
+#[test]
+#[ignore = "slow"]
+fn runs_that_were_cut_short_or_shrunk_have_no_rows_of_their_own() {
+    let project = Project::new();
+    project.run(
+        "compare --builtin hub-acked --vary down=20ms,100ms,200ms --vary retry=200ms,400ms \
+         --node-count 5 --topology total --loss 5% --time-limit 2 --seed 1 -j 4 \
+         --assert broadcast.propagation.time-to-all.max<1500ms",
+    );
+    let shrunk = project.run(&format!("{COMPARE} --shrink"));
+    assert!(shrunk.stdout.contains("regression.toml"), "{shrunk}");
+
+    let list = project.run("show --list").stdout;
+    assert!(
+        list.contains("suite/compare-2") && !list.contains("broadcast/"),
+        "{list}"
+    );
+}
+
 /// Runs an experiment that has a chart of `metric`.
 fn run_experiment(project: &Project, metric: &str) -> Finished {
     let text =

@@ -1,9 +1,9 @@
 //! The files that are saved beside a page.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use itertools::Itertools as _;
 use maud::{Html, html};
 use swelkie_store::output::{OutputFile, OutputKind};
 use swelkie_store::paths::slug;
@@ -19,26 +19,11 @@ pub(crate) const RUNS: &str = "runs.txt";
 pub struct Attachments {
     /// The name, the kind and the contents of each file that the page links to.
     files: Vec<(String, OutputKind, Vec<u8>)>,
-    /// The contents of [`RUNS`].
-    runs: String,
     /// The results directory that gets a copy of each file that is replaced or removed.
     store: Option<PathBuf>,
 }
 
 impl Attachments {
-    /// Creates the attachments of a command whose runs are stored in these `directories`.
-    #[must_use]
-    pub fn of_runs<'a>(directories: impl Iterator<Item = &'a Path>) -> Attachments {
-        let mut names = directories.unique().filter_map(|directory| {
-            let (run, workload) = directory.iter().rev().next_tuple()?;
-            Some(format!("{}/{}\n", workload.display(), run.display()))
-        });
-        Attachments {
-            runs: names.join(""),
-            ..Attachments::default()
-        }
-    }
-
     /// Keeps a copy in the results directory `store` of each file that is replaced or removed. Use
     /// this if the page's directory is not new.
     #[must_use]
@@ -84,9 +69,6 @@ impl Attachments {
         for (file, contents) in files {
             file.write(contents)?;
         }
-        if !self.runs.is_empty() {
-            regular_file::write(&directory.join(RUNS), &self.runs)?;
-        }
 
         // Look for the names in the directory, because they come from a file and may lead anywhere.
         let current = self.names();
@@ -111,6 +93,15 @@ impl Attachments {
             }
         }
     }
+}
+
+/// Stores the `names` of the runs that belong to the page in `directory`.
+///
+/// # Errors
+/// Returns an error if the file cannot be written.
+pub fn save_runs(directory: &Path, names: &BTreeSet<String>) -> io::Result<()> {
+    let lines = names.iter().flat_map(|name| [name, "\n"]);
+    regular_file::write(&directory.join(RUNS), String::from_iter(lines))
 }
 
 /// Returns a saved `page` without its links to other files, which would be broken in a copy.

@@ -24,7 +24,7 @@ use crate::parts::{Fact, render_facts};
 use crate::serve::saved::SavedPage;
 
 pub(crate) use attachments::RUNS;
-pub use attachments::{Attachments, JSON, without_links};
+pub use attachments::{Attachments, JSON, save_runs, without_links};
 pub use badge::Badge;
 pub(crate) use entry::PageEntry;
 

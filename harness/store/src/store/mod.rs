@@ -45,7 +45,7 @@ use streams::Streams;
 
 pub use crate::tree::{Scratch, remove_tree, restore_access};
 pub use files::ensure_writable;
-pub use run_path::{RunPath, ensure_linkable, relink, relinked_run, unlink};
+pub use run_path::{OwnRuns, RunPath, ensure_linkable, relink, relinked_run, unlink};
 pub use streams::check_free_space;
 
 /// The number of bytes that a [buffered](Store::buffered) store keeps in memory.

@@ -1,11 +1,12 @@
 //! The directories of runs, and the symbolic links to the newest ones.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use super::files::{create_dirs, path_error};
@@ -16,8 +17,34 @@ use crate::regular_file;
 /// to an earlier run. An artifact of CI keeps files, but not links.
 const RELINKED: &str = "latest-run.txt";
 
+/// The directories of the runs that belong to one command. Its clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct OwnRuns(Arc<Mutex<Vec<PathBuf>>>);
+
+impl OwnRuns {
+    /// Adds the run in `directory`.
+    pub fn add(&self, directory: &Path) {
+        let mut directories = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        directories.push(directory.to_owned());
+    }
+
+    /// Returns the names of the runs that are in the store `root`. A run in another store, such as a
+    /// trial of a hunt, is left out, because some other run in `root` may have the same name.
+    #[must_use]
+    pub fn names_in(&self, root: &Path) -> BTreeSet<String> {
+        let root = root.canonicalize().unwrap_or_else(|_| root.to_owned());
+        let directories = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let names = directories.iter().filter_map(|directory| {
+            let store = directory.ancestors().nth(2)?;
+            let name = directory.strip_prefix(store).ok()?;
+            (store.canonicalize().ok()? == root).then(|| name.display().to_string())
+        });
+        names.collect()
+    }
+}
+
 /// The location of a run's directory: `<root>/<workload>/<name>`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct RunPath {
     /// The store directory, such as `store`.
     pub root: PathBuf,
@@ -25,6 +52,8 @@ pub struct RunPath {
     pub workload: String,
     /// The name of the run's directory. A numeric suffix is added if it already exists.
     pub name: String,
+    /// The list to which the directory is added when it is created.
+    pub owner: OwnRuns,
 }
 
 impl RunPath {
@@ -45,6 +74,7 @@ impl RunPath {
 
         let _guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         let directory = create_unique_dir(&parent, &self.name)?;
+        self.owner.add(&directory);
         link_latest(&self.root, &directory)?;
         Ok(directory)
     }

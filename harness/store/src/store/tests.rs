@@ -9,6 +9,7 @@ fn run_path(root: &Path) -> RunPath {
         root: root.to_owned(),
         workload: "echo".to_owned(),
         name: RunPath::name(SystemTime::UNIX_EPOCH, 7),
+        owner: OwnRuns::default(),
     }
 }
 
@@ -109,4 +110,21 @@ fn discarding_removes_only_records() {
     store.finish(false).unwrap();
     assert_eq!(files(&directory), ["faults.toml", "flame.svg"]);
     assert!(store.messages().is_err());
+}
+
+#[test]
+fn command_owns_only_the_runs_that_it_has_created_in_the_store() {
+    let [store, scratch] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let trial = run_path(scratch.path());
+    let own = RunPath {
+        root: store.path().join("."),
+        ..trial.clone()
+    };
+    // The run of another command gets the same name as the trial.
+    for path in [&trial, &run_path(store.path()), &own] {
+        Store::create(path).unwrap();
+    }
+
+    let name = format!("{}/{}-2", own.workload, own.name);
+    assert_eq!(own.owner.names_in(store.path()), [name].into());
 }

@@ -53,6 +53,7 @@ impl<'a> RunFiles<'a> {
                 .to_owned(),
             workload: spec.workload().to_owned(),
             name: RunPath::name(started, spec.seed().0),
+            owner: resolved.harness.own_runs.clone(),
         };
         let store = open_store(resolved, &path)?;
         if resolved.harness.maelstrom_files {

@@ -78,6 +78,7 @@ fn gather_result(run: &mut RunResult, store: &Path, harness: &Harness) -> io::Re
 /// its JUnit file then refer to `store`.
 fn copy_run(original: &Path, store: &Path, harness: &Harness) -> io::Result<Archive> {
     let directory = import_run(original, store)?;
+    harness.own_runs.add(&directory);
     let mut copy = Archive::open(&directory).map_err(io::Error::other)?;
     update_moved_run(&mut copy, &harness.program);
 

@@ -45,7 +45,7 @@ pub fn page(results: &Results, store: &Path) -> Page {
         kind: PageKind::Suite,
         badge: Some(badge(results)),
         subject: format!("{} on {}", results.name, distinct(results, RunSpec::target)),
-        attachments: Attachments::of_runs(results.runs().filter_map(RunResult::directory)),
+        attachments: Attachments::default(),
         headline: [vec![headline(results)], sentences(results)]
             .concat()
             .join("\n"),

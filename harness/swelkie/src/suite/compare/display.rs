@@ -112,12 +112,7 @@ impl Ranking<'_> {
             (page::warnings(&self.warnings()))
         };
 
-        let confirmations = self.nodes().filter_map(|node| node.confirmation.as_ref());
-        let runs = self
-            .results
-            .runs()
-            .chain(confirmations.flat_map(|each| &each.runs));
-        let mut attachments = Attachments::of_runs(runs.filter_map(|run| run.directory()));
+        let mut attachments = Attachments::default();
         let mut csv = Vec::new();
         self.csv(&mut csv).expect("writing to memory cannot fail");
         attachments.add("table.csv", OutputKind::Comparison, csv);
