@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::catalog::METRICS_VERSION;
@@ -565,6 +566,15 @@ pub struct RunInfo {
     pub swelkie: String,
     /// A description of the host, such as `linux x86_64, 2 cores`.
     pub host: String,
+}
+
+impl RunInfo {
+    /// Returns the exact start time, or `None` if the stored one is malformed.
+    #[must_use]
+    pub fn start(&self) -> Option<SystemTime> {
+        let nanos = self.started_subsec_ns.unwrap_or(0);
+        Some(humantime::parse_rfc3339(&self.started).ok()? + Duration::from_nanos(nanos.into()))
+    }
 }
 
 impl Report {

@@ -74,7 +74,7 @@ pub(super) fn run(
             kind: PageKind::Experiment,
             badge: (!is_finished).then_some(Badge::Incomplete),
             subject: format!("The settings of {program} that reach all nodes"),
-            headline: curves.iter().map(Curve::answer).join(" "),
+            headline: curves.iter().map(Curve::answer).join("\n"),
             facts,
             body,
         };

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use anyhow::{Context as _, Result};
 use clap::Args;
 use swelkie::{ExitStatus, names};
-use swelkie_report::listing::{self, RunRow, table};
+use swelkie_report::listing::{self, Row, table};
 use swelkie_report::show::{self, Terminal};
 use swelkie_spec::Key;
 use swelkie_store::archive::RunState;
@@ -53,7 +53,7 @@ impl ListArguments {
         clippy::disallowed_methods,
         reason = "shows the age of runs and the elapsed time of runs in progress"
     )]
-    fn read_rows(&self, store: &Path, names: &[String], is_flat: bool) -> Vec<RunRow> {
+    fn read_rows(&self, store: &Path, names: &[String], is_flat: bool) -> Vec<Row> {
         let now = SystemTime::now();
         let mut names = names.to_vec();
         names.retain(|name| self.matches_workload(name));
@@ -62,7 +62,10 @@ impl ListArguments {
             (commands, names) = listing::commands(store, &names, now);
         }
         listing::newest_first(store, commands, &names, now)
-            .filter(|row| self.matches_verdict(row))
+            .filter(|row| {
+                row.run()
+                    .is_none_or(|run| self.matches_verdict(run.verdict))
+            })
             .take(self.limit.unwrap_or(usize::MAX))
             .collect()
     }
@@ -73,8 +76,8 @@ impl ListArguments {
             .is_none_or(|workload| run_name.rsplit('/').nth(1) == Some(workload))
     }
 
-    fn matches_verdict(&self, row: &RunRow) -> bool {
-        self.verdict.is_empty() || self.verdict.iter().any(|name| name == row.verdict.name())
+    fn matches_verdict(&self, verdict: RunState) -> bool {
+        self.verdict.is_empty() || self.verdict.iter().any(|name| name == verdict.name())
     }
 }
 
@@ -102,7 +105,7 @@ pub(crate) fn run(
     });
 
     let output = if json {
-        super::json(&rows)?
+        super::json(&Vec::from_iter(rows.iter().filter_map(Row::run)))?
     } else if rows.is_empty() {
         explain_empty_list(store, names.len())
     } else {
@@ -124,7 +127,7 @@ fn explain_empty_list(store: &Path, stored_runs: usize) -> String {
     }
 }
 
-fn format_table(rows: &[RunRow], display: &Terminal) -> String {
+fn format_table(rows: &[Row], display: &Terminal) -> String {
     let text = table(rows, terminal::stdout_width(), display.color);
     if display.ascii {
         show::ascii(&text)

@@ -144,6 +144,25 @@ fn list_has_one_row_for_each_command() {
 }
 
 #[test]
+fn row_of_a_command_has_its_whole_answer_and_no_columns_about_runs() {
+    let project = Project::new();
+    project.run(COMPARE);
+    let file = "store/suite/compare-1/page.json";
+    project.write(
+        file,
+        &project.read(file).replace("is flood", "is Dr. Flood"),
+    );
+
+    let list = project.run("show --list").stdout.replace("\n  ", " ");
+    let headings = list.lines().next().unwrap().split_whitespace();
+    assert!(
+        headings.eq(["run", "verdict", "when", "start", "(UTC)"]),
+        "{list}"
+    );
+    assert!(list.contains("The choice is Dr. Flood"), "{list}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn runs_that_were_cut_short_or_shrunk_have_no_rows_of_their_own() {
     let project = Project::new();

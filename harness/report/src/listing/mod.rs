@@ -5,7 +5,6 @@ mod rows;
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
@@ -18,10 +17,10 @@ use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::archive::{RunState, StoredRun};
 use swelkie_store::report::{Report, SuiteTest};
 
-use crate::page::{Badge, PageEntry};
+use crate::page::Badge;
 use crate::summary::{BAD, FAINT, GOOD, HINT, SummaryWriter, safe};
 
-pub use rows::{commands, newest_first};
+pub use rows::{CommandRow, Row, commands, newest_first};
 
 /// Maximum length of a target's file name, of the name of a suite or a test, and of the answer of a
 /// command or the error of an unreadable run.
@@ -29,7 +28,7 @@ const MAX_TARGET_CHARS: usize = 32;
 const MAX_NAME_CHARS: usize = 40;
 const MAX_HEADLINE_CHARS: usize = 300;
 
-/// One row of the table: the key facts of a run, or of a command that has saved a page.
+/// The key facts of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct RunRow {
     /// The path of the run relative to the store.
@@ -68,9 +67,6 @@ pub struct RunRow {
     pub msgs_per_op: Option<f64>,
     /// `true` if `msgs_per_op` is only a lower bound.
     pub still_sending: bool,
-    /// The page of a command. Its badge takes the place of `verdict`, and its end that of the start.
-    #[serde(skip)]
-    pub(crate) page: Option<PageEntry>,
     /// The exact time by which the rows are ordered.
     #[serde(skip)]
     time: Option<SystemTime>,
@@ -97,20 +93,10 @@ impl RunRow {
     /// Creates the row for a stored run. `now` determines its age.
     #[must_use]
     pub fn new(entry: &StoredRun, now: SystemTime) -> RunRow {
-        let mut row = RunRow::empty(entry.name.clone(), &entry.directory, entry.state());
-        match &entry.archive {
-            Ok(archive) => row.add_report(&archive.report, now),
-            Err(error) => row.headline = error.to_string(),
-        }
-        row
-    }
-
-    fn empty(name: String, directory: &Path, verdict: RunState) -> RunRow {
-        RunRow {
-            name,
-            directory: directory.display().to_string(),
-            verdict,
-            page: None,
+        let mut row = RunRow {
+            name: entry.name.clone(),
+            directory: entry.directory.display().to_string(),
+            verdict: entry.state(),
             time: None,
             headline: String::new(),
             skipped: None,
@@ -125,7 +111,12 @@ impl RunRow {
             operations: None,
             msgs_per_op: None,
             still_sending: false,
+        };
+        match &entry.archive {
+            Ok(archive) => row.add_report(&archive.report, now),
+            Err(error) => row.headline = error.to_string(),
         }
+        row
     }
 
     /// Returns a remark on the verdict, if the run's suite does not take it at face value.
@@ -147,12 +138,10 @@ impl RunRow {
         self.exit_status = report.is_finished().then_some(report.exit_status);
         self.plan = Some(RunParameters::new(report));
 
-        if let Ok(start) = humantime::parse_rfc3339(&report.run.started) {
+        if let Some(start) = report.run.start() {
             self.started = Some(report.run.started.clone());
-            self.time = Some(
-                start + Duration::from_nanos(report.run.started_subsec_ns.unwrap_or(0).into()),
-            );
-            self.age_s = now.duration_since(start).ok().map(|age| age.as_secs_f64());
+            self.time = Some(start);
+            self.age_s = age_s(start, now);
         }
         self.duration_s = match self.verdict {
             RunState::InProgress => self.age_s,
@@ -182,6 +171,11 @@ impl RunParameters {
             seed: spec.seed().0,
         }
     }
+}
+
+/// Returns the seconds from `start` to `now`, or `None` if `start` is in the future.
+fn age_s(start: SystemTime, now: SystemTime) -> Option<f64> {
+    Some(now.duration_since(start).ok()?.as_secs_f64())
 }
 
 /// Returns the label of a state. Failures are in upper case, so they stand out without color.
@@ -230,9 +224,15 @@ impl Column {
         Column::Test,
     ];
 
-    /// Returns the columns of a table of `runs`. It names their tests only if any of them has one.
-    pub(crate) fn for_runs(runs: &[RunRow]) -> Vec<Column> {
-        let has_tests = runs.iter().any(|run| run.suite_test.is_some());
+    /// Returns the columns of a table of `rows`. It names tests only if a run has one, and leaves out
+    /// the columns about runs if there is no run.
+    pub(crate) fn for_rows(rows: &[Row]) -> Vec<Column> {
+        let mut runs = rows.iter().filter_map(Row::run).peekable();
+        if runs.peek().is_none() {
+            return vec![Column::Run, Column::Verdict, Column::Age, Column::Start];
+        }
+
+        let has_tests = runs.any(|run| run.suite_test.is_some());
         let mut columns = Column::ALL.to_vec();
         columns.retain(|&column| has_tests || column != Column::Test);
         columns
@@ -273,61 +273,58 @@ impl Column {
         )
     }
 
-    /// Formats the cell of `run`. The cell is empty if the value is unknown.
-    pub(crate) fn cell(self, run: &RunRow) -> String {
-        let plan = run.plan.as_ref();
+    /// Formats the cell of `row`. The cell is empty if the value is unknown.
+    pub(crate) fn cell(self, row: &Row) -> String {
+        let run = row.run();
+        let plan = run.and_then(|run| run.plan.as_ref());
         let text = match self {
-            Column::Run => Some(safe(&run.name)),
-            Column::Verdict => Some(format_verdict(run)),
-            Column::Test => run.suite_test.as_ref().map(format_test),
-            Column::Age => run.age_s.map(format_age),
-            Column::Start => run.started.as_deref().map(format_start),
+            Column::Run => Some(safe(row.name())),
+            Column::Verdict => Some(format_verdict(row)),
+            Column::Test => run.and_then(|run| run.suite_test.as_ref()).map(format_test),
+            Column::Age => row.age_s().map(format_age),
+            Column::Start => row.started().map(format_start),
             Column::Workload => plan.map(|plan| safe(&plan.workload)),
             Column::Target => plan.map(|plan| short_target(&plan.target)),
             Column::Mode => plan.map(|plan| safe(&plan.mode)),
             Column::Faults => plan.and_then(format_faults),
             Column::Seed => plan.map(|plan| plan.seed.to_string()),
-            Column::Operations => format_operations(run),
-            Column::MessagesPerOperation => {
-                let bound = if run.still_sending { "≥" } else { "" };
-                run.msgs_per_op
-                    .map(|ratio| format!("{bound}{}", three_digits(ratio)))
-            }
-            Column::Duration => format_duration(run),
+            Column::Operations => run.and_then(format_operations),
+            Column::MessagesPerOperation => run.and_then(format_messages),
+            Column::Duration => run.and_then(format_duration),
         };
         text.unwrap_or_default()
     }
 
-    /// Sorts `runs`, which must be newest first, by this column. Empty cells come last.
-    pub(crate) fn sort(self, runs: &mut [RunRow], is_descending: bool) {
+    /// Sorts `rows`, which must be newest first, by this column. Empty cells come last.
+    pub(crate) fn sort(self, rows: &mut [Row], is_descending: bool) {
         // Keep the order of the runs that started within one second, which `compare` cannot tell.
         if self == Column::Start && !is_descending {
-            runs.reverse();
+            rows.reverse();
         }
-        runs.sort_by(|a, b| {
+        rows.sort_by(|a, b| {
             if is_descending {
                 self.compare(b, a)
             } else {
                 self.compare(a, b)
             }
         });
-        runs.sort_by_cached_key(|run| self.cell(run).is_empty());
+        rows.sort_by_cached_key(|row| self.cell(row).is_empty());
     }
 
-    fn compare(self, a: &RunRow, b: &RunRow) -> Ordering {
-        let by_integer = |key: fn(&RunRow) -> Option<u64>| key(a).cmp(&key(b));
-        let by_float = |key: fn(&RunRow) -> Option<f64>| {
+    fn compare(self, a: &Row, b: &Row) -> Ordering {
+        let by_integer = |key: fn(&Row) -> Option<u64>| key(a).cmp(&key(b));
+        let by_float = |key: fn(&Row) -> Option<f64>| {
             key(a)
                 .unwrap_or_default()
                 .total_cmp(&key(b).unwrap_or_default())
         };
         match self {
-            Column::Faults => by_integer(|run| Some(run.plan.as_ref()?.faults? as u64)),
-            Column::Seed => by_integer(|run| Some(run.plan.as_ref()?.seed)),
-            Column::Operations => by_integer(|run| run.ok),
-            Column::Age => by_float(|run| run.age_s),
-            Column::MessagesPerOperation => by_float(|run| run.msgs_per_op),
-            Column::Duration => by_float(|run| run.duration_s),
+            Column::Faults => by_integer(|row| Some(row.run()?.plan.as_ref()?.faults? as u64)),
+            Column::Seed => by_integer(|row| Some(row.run()?.plan.as_ref()?.seed)),
+            Column::Operations => by_integer(|row| row.run()?.ok),
+            Column::Age => by_float(Row::age_s),
+            Column::MessagesPerOperation => by_float(|row| row.run()?.msgs_per_op),
+            Column::Duration => by_float(|row| row.run()?.duration_s),
             Column::Run
             | Column::Verdict
             | Column::Test
@@ -339,17 +336,23 @@ impl Column {
     }
 }
 
-fn format_verdict(run: &RunRow) -> String {
-    let label = match run.page.as_ref().map(|page| page.badge) {
-        None => state_label(run.verdict),
-        Some(Some(Badge::Failed)) => "FAILED".to_owned(),
-        Some(Some(badge)) => badge.label().to_lowercase(),
-        Some(None) => String::new(),
-    };
-    match run.remark() {
-        Some(remark) => format!("{label} {remark}"),
-        None => label,
+fn format_verdict(row: &Row) -> String {
+    match row {
+        Row::Run(run) => match run.remark() {
+            Some(remark) => format!("{} {remark}", state_label(run.verdict)),
+            None => state_label(run.verdict),
+        },
+        Row::Command(command) => match command.page.badge {
+            Some(Badge::Failed) => "FAILED".to_owned(),
+            Some(badge) => badge.label().to_lowercase(),
+            None => String::new(),
+        },
     }
+}
+
+fn format_messages(run: &RunRow) -> Option<String> {
+    let bound = if run.still_sending { "≥" } else { "" };
+    Some(format!("{bound}{}", three_digits(run.msgs_per_op?)))
 }
 
 fn format_test(SuiteTest { suite, test }: &SuiteTest) -> String {
@@ -408,36 +411,38 @@ fn format_age(seconds: f64) -> String {
     }
 }
 
-/// Formats an RFC 3339 timestamp as `2026-11-22 12:18:54`.
-fn format_start(started: &str) -> String {
-    safe(started.trim_end_matches('Z')).replace('T', " ")
+/// Formats a time in UTC, as in `2026-11-22 12:18:54`.
+fn format_start(started: SystemTime) -> String {
+    let timestamp = humantime::format_rfc3339_seconds(started).to_string();
+    timestamp.trim_end_matches('Z').replace('T', " ")
 }
 
 /// Renders the table, followed by the error of each unreadable run. If `width` is given, drops
 /// columns until the table fits.
 #[must_use]
-pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
+pub fn table(rows: &[Row], width: Option<usize>, color: bool) -> String {
     /// The headings, and the rule below them.
     const HEADER_LINES: usize = 2;
 
     let mut out = SummaryWriter::new(color).with_width(width.unwrap_or(usize::MAX));
-    let text = fit_table(runs, width.unwrap_or(usize::MAX));
+    let text = fit_table(rows, width.unwrap_or(usize::MAX));
     let mut lines = text.lines();
     for line in lines.by_ref().take(HEADER_LINES) {
         out.line(&out.paint(line, FAINT));
     }
-    for (line, run) in lines.zip(runs) {
-        out.line(&paint_verdict(&out, line, run));
-        if run.page.is_some() {
+    for (line, row) in lines.zip(rows) {
+        out.line(&paint_verdict(&out, line, row));
+        if let Row::Command(command) = row {
             out.wrapped(
-                &format!("  {}", excerpt(&run.headline, MAX_HEADLINE_CHARS)),
+                &format!("  {}", excerpt(command.headline(), MAX_HEADLINE_CHARS)),
                 2,
             );
         }
     }
 
-    let unreadable: Vec<&RunRow> = runs
+    let unreadable: Vec<&RunRow> = rows
         .iter()
+        .filter_map(Row::run)
         .filter(|run| run.verdict == RunState::Unreadable)
         .collect();
     if !unreadable.is_empty() {
@@ -451,47 +456,52 @@ pub fn table(runs: &[RunRow], width: Option<usize>, color: bool) -> String {
 }
 
 /// Formats the table with as many columns as fit in `width`.
-fn fit_table(runs: &[RunRow], width: usize) -> String {
-    let mut columns = Column::for_runs(runs);
+fn fit_table(rows: &[Row], width: usize) -> String {
+    let mut columns = Column::for_rows(rows);
     for least_important in Column::REMOVAL_ORDER {
-        let text = format_table(runs, &columns);
+        let text = format_table(rows, &columns);
         if text.lines().all(|line| line.chars().count() <= width) {
             return text;
         }
         columns.retain(|&column| column != least_important);
     }
-    format_table(runs, &columns)
+    format_table(rows, &columns)
 }
 
-/// Colors the verdict in the formatted `line` of `run`. Call this after the table has been laid
+/// Colors the verdict in the formatted `line` of `row`. Call this after the table has been laid
 /// out, because escape sequences would count toward the width of the column.
-fn paint_verdict(out: &SummaryWriter, line: &str, run: &RunRow) -> String {
+fn paint_verdict(out: &SummaryWriter, line: &str, row: &Row) -> String {
     // The verdict is the second cell, so it is the first text after the name.
-    let name = Column::Run.cell(run);
+    let name = Column::Run.cell(row);
     let Some(rest) = line.strip_prefix(&name) else {
         return line.to_owned();
     };
-    let label = Column::Verdict.cell(run);
-    name + &rest.replacen(&label, &out.paint(&label, style(run)), 1)
+    let label = Column::Verdict.cell(row);
+    name + &rest.replacen(&label, &out.paint(&label, style(row)), 1)
 }
 
-fn format_table(runs: &[RunRow], columns: &[Column]) -> String {
+fn format_table(rows: &[Row], columns: &[Column]) -> String {
     let headings = columns.iter().map(|column| column.heading().to_owned());
-    let mut rows = vec![headings.collect()];
-    for run in runs {
-        rows.push(columns.iter().map(|column| column.cell(run)).collect());
+    let mut cells = vec![headings.collect()];
+    for row in rows {
+        cells.push(columns.iter().map(|column| column.cell(row)).collect());
     }
-    text::table::ruled(&rows, &|index| !columns[index].is_numeric())
+    text::table::ruled(&cells, &|index| !columns[index].is_numeric())
 }
 
-fn style(run: &RunRow) -> anstyle::Style {
-    let badge = run.page.as_ref().and_then(|page| page.badge);
-    match run.verdict {
-        _ if run.as_expected == Some(true) || badge == Some(Badge::Passed) => GOOD,
-        _ if run.as_expected == Some(false) || badge == Some(Badge::Failed) => BAD,
-        RunState::Valid => GOOD,
-        RunState::Invalid | RunState::NotRun | RunState::Unreadable => BAD,
-        RunState::Unknown | RunState::Killed | RunState::InProgress => HINT,
+fn style(row: &Row) -> anstyle::Style {
+    match row {
+        Row::Command(command) => match command.page.badge {
+            Some(Badge::Passed) => GOOD,
+            Some(Badge::Failed) => BAD,
+            _ => HINT,
+        },
+        Row::Run(run) => match (run.as_expected, run.verdict) {
+            (Some(true), _) | (None, RunState::Valid) => GOOD,
+            (None, RunState::Unknown | RunState::Killed | RunState::InProgress) => HINT,
+            (Some(false), _)
+            | (None, RunState::Invalid | RunState::NotRun | RunState::Unreadable) => BAD,
+        },
     }
 }
 

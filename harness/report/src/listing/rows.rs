@@ -1,65 +1,120 @@
 //! Reads the rows of a store: one for each command, and one for each run that belongs to none.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use itertools::Itertools as _;
-use swelkie_store::archive::{self, RunState};
+use swelkie_store::archive;
 
-use super::RunRow;
+use super::{RunRow, age_s};
 use crate::page::PageEntry;
-use crate::serve::saved::{self, SavedPage};
+use crate::serve::saved;
+
+/// One row of the table.
+#[derive(Clone, Debug)]
+pub enum Row {
+    /// A single run.
+    Run(Box<RunRow>),
+    /// A suite, a comparison, a hunt or an experiment, which stands for all of its runs.
+    Command(Box<CommandRow>),
+}
+
+/// The key facts of a command that has saved a page.
+#[derive(Clone, Debug)]
+pub struct CommandRow {
+    /// The path of the page's directory, relative to the store.
+    name: String,
+    pub(crate) page: PageEntry,
+    started: Option<SystemTime>,
+    age_s: Option<f64>,
+    /// The time by which the rows are ordered. It is the start, if that is known.
+    time: SystemTime,
+}
+
+impl Row {
+    /// Returns the run, unless this is the row of a command.
+    #[must_use]
+    pub fn run(&self) -> Option<&RunRow> {
+        match self {
+            Row::Run(run) => Some(run),
+            Row::Command(_) => None,
+        }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        match self {
+            Row::Run(run) => &run.name,
+            Row::Command(command) => &command.name,
+        }
+    }
+
+    pub(super) fn started(&self) -> Option<SystemTime> {
+        match self {
+            Row::Run(run) => run.time,
+            Row::Command(command) => command.started,
+        }
+    }
+
+    pub(super) fn age_s(&self) -> Option<f64> {
+        match self {
+            Row::Run(run) => run.age_s,
+            Row::Command(command) => command.age_s,
+        }
+    }
+}
+
+impl CommandRow {
+    /// Says what was tested, and gives the answer.
+    pub(crate) fn headline(&self) -> String {
+        // An experiment has a question for its subject.
+        let PageEntry {
+            subject, headline, ..
+        } = &self.page;
+        let separator = if subject.ends_with('?') { "" } else { ":" };
+        format!("{subject}{separator} {headline}")
+    }
+}
 
 /// Returns a row for each suite, comparison, hunt and experiment in `store`, newest first. Also returns
 /// those of the runs with these `names` for which no such row stands.
 #[must_use]
-pub fn commands(store: &Path, names: &[String], now: SystemTime) -> (Vec<RunRow>, Vec<String>) {
-    let pages = saved::list(store).unwrap_or_default();
-    let covered: BTreeSet<String> = pages.iter().flat_map(|page| page.runs(store)).collect();
+pub fn commands(store: &Path, names: &[String], now: SystemTime) -> (Vec<CommandRow>, Vec<String>) {
+    let mut rows = Vec::new();
+    let mut covered = BTreeSet::new();
+    for page in saved::list(store).unwrap_or_default() {
+        let runs = page.runs(store);
+        let started = Some(page.modified);
+        covered.extend(runs);
+        rows.push(CommandRow {
+            name: PathBuf::from_iter(&page.directory).display().to_string(),
+            started,
+            age_s: started.and_then(|start| age_s(start, now)),
+            time: started.unwrap_or(page.modified),
+            page: page.entry,
+        });
+    }
+    rows.sort_by_key(|row| Reverse(row.time));
+
     let others = names.iter().filter(|name| !covered.contains(*name));
-    let rows = pages
-        .into_iter()
-        .map(|page| RunRow::of_page(store, page, now));
-    (rows.collect(), others.cloned().collect())
+    (rows, others.cloned().collect())
 }
 
 /// Merges the rows of `commands` with the runs that have these `names`, newest first. Opens a run only
 /// when the iterator reaches it.
 pub fn newest_first(
     store: &Path,
-    commands: Vec<RunRow>,
+    commands: Vec<CommandRow>,
     names: &[String],
     now: SystemTime,
-) -> impl Iterator<Item = RunRow> {
+) -> impl Iterator<Item = Row> {
     let runs = archive::newest_first(store, names).map(move |run| RunRow::new(&run, now));
     commands
         .into_iter()
-        .merge_by(runs, |command, run| command.time >= run.time)
-}
-
-impl RunRow {
-    fn of_page(store: &Path, page: SavedPage, now: SystemTime) -> RunRow {
-        let name = PathBuf::from_iter(&page.directory);
-        let mut row = RunRow::empty(
-            name.display().to_string(),
-            &store.join(&name),
-            RunState::Unknown,
-        );
-        // An experiment has a question for its subject, and a whole paragraph for its answer.
-        let PageEntry {
-            subject, headline, ..
-        } = &page.entry;
-        let separator = if subject.ends_with('?') { "" } else { ":" };
-        let sentence = headline.split_inclusive(". ").next().unwrap_or_default();
-        row.headline = format!("{subject}{separator} {}", sentence.trim_end());
-        row.started = Some(humantime::format_rfc3339_seconds(page.modified).to_string());
-        row.age_s = now
-            .duration_since(page.modified)
-            .ok()
-            .map(|age| age.as_secs_f64());
-        row.time = Some(page.modified);
-        row.page = Some(page.entry);
-        row
-    }
+        .merge_join_by(runs, |command, run| Some(command.time) >= run.time)
+        .map(|row| {
+            row.map_either(Box::new, Box::new)
+                .either(Row::Command, Row::Run)
+        })
 }

@@ -39,7 +39,7 @@ fn now() -> SystemTime {
     humantime::parse_rfc3339("2026-11-22T12:20:24Z").expect("a valid timestamp")
 }
 
-fn sample_rows() -> Vec<RunRow> {
+fn sample_rows() -> Vec<Row> {
     let invalid = report(|report| {
         report.validity = Validity::Invalid;
         report.exit_status = ExitStatus::Failure;
@@ -61,7 +61,7 @@ fn sample_rows() -> Vec<RunRow> {
             }),
         },
     ]
-    .map(|entry| RunRow::new(&entry, now()))
+    .map(|entry| Row::Run(Box::new(RunRow::new(&entry, now()))))
     .into()
 }
 
@@ -85,7 +85,10 @@ unreadable: d/results.json: \\u{1b}torn
 fn skipped_run_keeps_its_verdict() {
     let skipped = report(|report| report.run.skipped = Some("an earlier run failed".into()));
     let row = RunRow::new(&entry("a", skipped, RunState::Invalid), now());
-    assert_eq!(Column::Verdict.cell(&row), "INVALID (skipped)");
+    assert_eq!(
+        Column::Verdict.cell(&Row::Run(Box::new(row))),
+        "INVALID (skipped)"
+    );
 }
 
 #[test]
@@ -121,7 +124,9 @@ fn narrow_table_keeps_essential_columns() {
 
 #[test]
 fn json_has_one_object_per_run() {
-    let json = serde_json::to_value(sample_rows()).expect("rows serialize");
+    let rows = sample_rows();
+    let json =
+        serde_json::to_value(Vec::from_iter(rows.iter().map(Row::run))).expect("rows serialize");
     assert_eq!(json[0]["verdict"], "in-progress");
     assert_eq!(
         (

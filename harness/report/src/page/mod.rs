@@ -119,7 +119,8 @@ pub struct Page {
     pub badge: Option<Badge>,
     /// A short name for what was tested, such as `broadcast on ./my-node`.
     pub subject: String,
-    /// The result in one sentence. A suite or a comparison can have several, one on each line.
+    /// The result in one sentence. A suite, a comparison or an experiment can have several, one on
+    /// each line.
     pub headline: String,
     /// The parameters that the header lists.
     pub facts: Vec<Fact>,
@@ -226,7 +227,7 @@ impl Page {
                 }
             }
             @for line in further.lines() { p.prose.headline { (with_code(&safe_line(line))) } }
-            @if is_experiment { p.prose.headline { (with_code(&safe_line(&self.headline))) } }
+            @if is_experiment { p.prose.headline { (with_code(&safe_line(&self.headline.replace('\n', " ")))) } }
             (render_facts(&self.facts))
             (self.attachments.links())
         }

@@ -13,7 +13,7 @@ use swelkie_store::archive::{self, RunState};
 
 use super::pages::{self, MAX_TEXT_CHARS, run_url};
 use super::path::parameter;
-use crate::listing::{self, Column, RunRow, state_label};
+use crate::listing::{self, Column, Row, state_label};
 use crate::page::{self, Attachments, Badge, Page, PageEntry, PageKind};
 use crate::render::REPORT;
 
@@ -97,12 +97,13 @@ impl Query {
         })
     }
 
-    /// Returns `true` if `run` has the verdict that runs are filtered by. A valid run that should have
+    /// Returns `true` if `row` has the verdict that runs are filtered by. A valid run that should have
     /// been invalid has failed its test, so it is found among the invalid runs too.
-    fn selects_run(self, run: &RunRow) -> bool {
-        if let Some(page) = &run.page {
-            return self.selects(page);
-        }
+    fn selects_row(self, row: &Row) -> bool {
+        let run = match row {
+            Row::Run(run) => run,
+            Row::Command(command) => return self.selects(&command.page),
+        };
         let has_failed = run.verdict == RunState::Valid && run.as_expected == Some(false);
         self.verdict.is_none_or(|verdict| {
             verdict == run.verdict || (has_failed && verdict == RunState::Invalid)
@@ -110,7 +111,7 @@ impl Query {
     }
 
     /// Reads the runs of this page from the `names` in `store`, and the first run of the next page.
-    fn read_runs(self, store: &Path, names: &[String], now: SystemTime) -> Vec<RunRow> {
+    fn read_runs(self, store: &Path, names: &[String], now: SystemTime) -> Vec<Row> {
         let (commands, others) = listing::commands(store, names, now);
         let names = if self.verdict.is_some() {
             names
@@ -118,13 +119,13 @@ impl Query {
             &others
         };
         let matching =
-            listing::newest_first(store, commands, names, now).filter(|run| self.selects_run(run));
+            listing::newest_first(store, commands, names, now).filter(|row| self.selects_row(row));
         let Some(order) = self.order else {
             // In this order, the runs on later pages need not be opened.
             return matching.skip(self.skip).take(RUNS_PER_PAGE + 1).collect();
         };
 
-        let mut runs: Vec<RunRow> = matching.collect();
+        let mut runs: Vec<Row> = matching.collect();
         order.column.sort(&mut runs, order.is_descending);
         runs.into_iter()
             .skip(self.skip)
@@ -202,19 +203,19 @@ fn verdict_filters(query: Query) -> Html {
     }
 }
 
-fn run_table(runs: &[RunRow], query: Query) -> Html {
+fn run_table(rows: &[Row], query: Query) -> Html {
     // Omit the age and the workload, which the start time and the run's name already show.
-    let mut columns = Column::for_runs(runs);
+    let mut columns = Column::for_rows(rows);
     columns.retain(|column| !matches!(column, Column::Age | Column::Workload));
 
     html! {
         table.unwrapped {
             thead { tr { @for &column in &columns { (heading(column, query)) } th {} } }
             tbody {
-                @for run in runs {
-                    tr id=(run_url(run)) {
-                        @for &column in &columns { (cell(run, column)) }
-                        td { a href=(run_url(run)) { "files" } }
+                @for row in rows {
+                    tr id=(run_url(row.name())) {
+                        @for &column in &columns { (cell(row, column)) }
+                        td { a href=(run_url(row.name())) { "files" } }
                     }
                 }
             }
@@ -248,28 +249,13 @@ fn heading(column: Column, query: Query) -> Html {
     }
 }
 
-fn cell(run: &RunRow, column: Column) -> Html {
-    match column {
-        Column::Run => {
-            // The run's own page shows its progress, or the reason why it is unreadable.
-            let url = match (&run.page, run.verdict) {
-                (Some(page), _) => format!("{}/{}", run_url(run), page.kind.file_name()),
-                (_, RunState::InProgress | RunState::Unreadable) => run_url(run),
-                _ => format!("{}/{REPORT}", run_url(run)),
-            };
-            html! {
-                td.prose {
-                    a href=(url) { (page::breakable(&column.cell(run))) }
-                    br;
-                    span.muted { (excerpt(&run.headline, MAX_TEXT_CHARS)) }
-                    (pages::skip_note(run))
-                }
-            }
-        }
-        Column::Verdict if let Some(page) = &run.page => html! {
-            td { @if let Some(badge) = page.badge { (badge.render()) } }
+fn cell(row: &Row, column: Column) -> Html {
+    match (column, row) {
+        (Column::Run, _) => name_cell(row),
+        (Column::Verdict, Row::Command(command)) => html! {
+            td { @if let Some(badge) = command.page.badge { (badge.render()) } }
         },
-        Column::Verdict => html! {
+        (Column::Verdict, Row::Run(run)) => html! {
             td.expected[run.as_expected == Some(true)].unexpected[run.as_expected == Some(false)] {
                 @match pages::badge(run.verdict) {
                     Some(badge) => (badge.render()),
@@ -279,8 +265,34 @@ fn cell(run: &RunRow, column: Column) -> Html {
             }
         },
         // These cells wrap, so that the last columns stay in view.
-        Column::Test | Column::Target => html! { td.name { (page::breakable(&column.cell(run))) } },
-        Column::Start | Column::Faults => html! { td.words { (column.cell(run)) } },
-        _ => html! { td.number[column.is_numeric()] { (column.cell(run)) } },
+        (Column::Test | Column::Target, _) => {
+            html! { td.name { (page::breakable(&column.cell(row))) } }
+        }
+        (Column::Start | Column::Faults, _) => html! { td.words { (column.cell(row)) } },
+        _ => html! { td.number[column.is_numeric()] { (column.cell(row)) } },
+    }
+}
+
+/// Renders the name of `row` as a link to its report, with its headline below.
+fn name_cell(row: &Row) -> Html {
+    let directory = run_url(row.name());
+    let (url, headline) = match row {
+        Row::Command(command) => {
+            let file = command.page.kind.file_name();
+            (format!("{directory}/{file}"), command.headline())
+        }
+        // The run's own page shows its progress, or the reason why it is unreadable.
+        Row::Run(run) if matches!(run.verdict, RunState::InProgress | RunState::Unreadable) => {
+            (directory, run.headline.clone())
+        }
+        Row::Run(run) => (format!("{directory}/{REPORT}"), run.headline.clone()),
+    };
+    html! {
+        td.prose {
+            a href=(url) { (page::breakable(&Column::Run.cell(row))) }
+            br;
+            span.muted { (excerpt(&headline, MAX_TEXT_CHARS)) }
+            @if let Some(run) = row.run() { (pages::skip_note(run)) }
+        }
     }
 }

@@ -92,7 +92,7 @@ pub(super) fn skip_note(run: &RunRow) -> Html {
 /// Renders the page of a run: a link to its report, its progress if it is unfinished, and its
 /// files.
 pub(super) fn run(run: &RunRow, progress: Option<&str>, files: &ServedFiles) -> String {
-    let url = run_url(run);
+    let url = run_url(&run.name);
     let is_running = run.verdict == RunState::InProgress;
     let progress_id = is_running.then_some("live");
 
@@ -157,8 +157,8 @@ pub(super) fn path_url(path: &[OsString]) -> String {
     format!("/{}", encode_path(segments))
 }
 
-pub(super) fn run_url(run: &RunRow) -> String {
-    format!("/{}", encode_path(run.name.split('/').map(str::as_bytes)))
+pub(super) fn run_url(name: &str) -> String {
+    format!("/{}", encode_path(name.split('/').map(str::as_bytes)))
 }
 
 pub(super) fn display_path(path: &[OsString]) -> String {

@@ -349,13 +349,14 @@ fn page(experiment: &Experiment, results: &ExperimentResults, store: &Path) -> P
         shown.note = None;
     }
 
+    let sentences = results.conclusion(experiment).into_iter();
     let (body, charts) = html::render(&shown, &results.cells, &results.thresholds);
     Page {
         attachments: attach(charts).keeping_copies(store),
         kind: PageKind::Experiment,
         badge,
         subject: experiment.title.clone(),
-        headline: results.conclusion(experiment).join(" "),
+        headline: sentences.map(|text| text.replace('\n', " ")).join("\n"),
         facts,
         body,
     }
