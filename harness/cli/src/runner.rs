@@ -7,7 +7,7 @@
 use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Result;
 use itertools::Itertools as _;
@@ -186,6 +186,8 @@ pub(crate) struct Runner<'a> {
     pub reporter: &'a mut Reporter,
     pub signals: Signals,
     pub start: Instant,
+    /// The same moment as `start`, as a time of day.
+    started: SystemTime,
     /// `true` to start no further runs after the first failure.
     pub fail_fast: bool,
     /// `true` to keep the reports of passed runs even if no CI report needs them.
@@ -215,6 +217,7 @@ impl<'a> Runner<'a> {
             reporter,
             signals: Signals::install()?,
             start: Instant::now(),
+            started: SystemTime::now(),
             fail_fast: false,
             keep_reports: false,
             report_skipped: true,
@@ -479,7 +482,7 @@ impl<'a> Runner<'a> {
         let mut page = render(&slot.store);
         page.attachments
             .add(JSON, OutputKind::Baseline, format!("{:#}\n", json()));
-        match page.save(&slot.directory, &printed, status) {
+        match page.save(&slot.directory, &printed, status, self.started) {
             Ok(()) => self.page = Some(slot),
             Err(error) => warn_about_page(&slot.store, &error),
         }

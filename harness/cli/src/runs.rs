@@ -66,7 +66,7 @@ impl RunSelector {
     }
 
     /// Returns the page of the selected suite, comparison, hunt or experiment, or `None` if a
-    /// single run is selected. By default, whichever finished last is selected.
+    /// single run is selected. By default, that is the newest page, unless a run has started since.
     pub(crate) fn page(&self) -> Option<PathBuf> {
         if self.run.is_some() {
             return self.named_page();
@@ -79,11 +79,10 @@ impl RunSelector {
             return None;
         }
         let (page, saved) = newest_page(&self.store)?;
-        let results = latest.join("results.json").metadata();
-        match results.and_then(|file| file.modified()) {
-            Ok(run_ended) if run_ended > saved => None,
-            _ => Some(page),
-        }
+        let run_started = Archive::open(&latest)
+            .ok()
+            .and_then(|run| run.report.run.start());
+        (run_started <= Some(saved)).then_some(page)
     }
 }
 

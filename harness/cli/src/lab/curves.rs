@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
+use std::time::SystemTime;
 
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
@@ -26,6 +27,7 @@ use crate::{cores, print};
 
 /// Measures `curves` in sequence, and stores them in a new directory whose name starts with `name`.
 /// Whatever ends the search, the finished runs are reported. Returns the exit status.
+#[expect(clippy::disallowed_methods, reason = "records the start time")]
 pub(super) fn run(
     mut curves: Vec<Curve>,
     program: &NodeProgram,
@@ -33,6 +35,7 @@ pub(super) fn run(
     name: &str,
     flags: &RunFlags,
 ) -> Result<ExitStatus> {
+    let started = SystemTime::now();
     let signals = execute::start(flags)?;
     let directory = &create_directory(&flags.common.out, name)?;
     let progress = ExperimentProgress::new(curves.len(), flags.common.quiet);
@@ -82,7 +85,7 @@ pub(super) fn run(
             Ok(()) if is_finished => ExitStatus::Success,
             _ => signals.exit_status().unwrap_or(ExitStatus::Inconclusive),
         };
-        reported = page.save(directory, &summary, status);
+        reported = page.save(directory, &summary, status, started);
     }
     // Return the error from measuring first, because it has ended the search.
     outcome?;

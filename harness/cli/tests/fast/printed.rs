@@ -144,6 +144,23 @@ fn list_has_one_row_for_each_command() {
 }
 
 #[test]
+fn times_of_the_files_change_neither_the_list_nor_the_newest_report() {
+    let project = Project::new();
+    project.run("test -w echo --builtin echo --sim --time-limit 1");
+    project.run(COMPARE);
+    run_experiment(&project, "residue");
+    for page in ["suite/compare-1", "lab/tiny"] {
+        let file = fs::File::open(project.path(&format!("store/{page}/page.json"))).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+    }
+
+    let list = project.run("show --list").stdout;
+    let rows = ["lab/tiny", "suite/compare-1", "echo/"].map(|name| list.find(name).unwrap());
+    assert!(rows.is_sorted() && !list.contains("1970-"), "{list}");
+    assert_eq!(project.run("report").stdout, "store/lab/tiny/report.html\n");
+}
+
+#[test]
 fn row_of_a_command_has_its_whole_answer_and_no_columns_about_runs() {
     let project = Project::new();
     project.run(COMPARE);

@@ -177,6 +177,18 @@ fn files_beside_a_page_still_open() {
         let list = project.run("show --list").stdout;
         assert!(list.contains("suite/compare-1"), "{list}");
         assert!(!list.contains("broadcast/"), "{list}");
+
+        // The page has no time of its own, so it takes that of its first run.
+        let runs = project.read("store/suite/compare-1/runs.txt");
+        let first = read_json(
+            &project,
+            &format!("store/{}/results.json", runs.lines().min().unwrap()),
+        );
+        let started = first["run"]["started"].as_str().unwrap();
+        assert!(
+            list.contains(&started.replace('T', " ").replace('Z', "")),
+            "{list}"
+        );
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use itertools::Itertools as _;
-use swelkie_store::archive;
+use swelkie_store::archive::{self, Archive};
 
 use super::{RunRow, age_s};
 use crate::page::PageEntry;
@@ -81,17 +81,21 @@ impl CommandRow {
 /// those of the runs with these `names` for which no such row stands.
 #[must_use]
 pub fn commands(store: &Path, names: &[String], now: SystemTime) -> (Vec<CommandRow>, Vec<String>) {
+    let stored = BTreeSet::from_iter(names);
     let mut rows = Vec::new();
     let mut covered = BTreeSet::new();
     for page in saved::list(store).unwrap_or_default() {
         let runs = page.runs(store);
-        let started = Some(page.modified);
+        let started = page
+            .entry
+            .started()
+            .or_else(|| first_start(store, &runs, &stored));
         covered.extend(runs);
         rows.push(CommandRow {
             name: PathBuf::from_iter(&page.directory).display().to_string(),
             started,
             age_s: started.and_then(|start| age_s(start, now)),
-            time: started.unwrap_or(page.modified),
+            time: started.unwrap_or(page.saved),
             page: page.entry,
         });
     }
@@ -99,6 +103,15 @@ pub fn commands(store: &Path, names: &[String], now: SystemTime) -> (Vec<Command
 
     let others = names.iter().filter(|name| !covered.contains(*name));
     (rows, others.cloned().collect())
+}
+
+/// Returns the start of the first of `runs` that is among the `stored` ones. It stands in for the start
+/// of a command of an earlier release.
+fn first_start(store: &Path, runs: &[String], stored: &BTreeSet<&String>) -> Option<SystemTime> {
+    // The last part of a run's name starts with its time, so only one run has to be opened.
+    let known = runs.iter().filter(|name| stored.contains(name));
+    let first = known.min_by_key(|name| Path::new(name.as_str()).file_name())?;
+    Archive::open(&store.join(first)).ok()?.report.run.start()
 }
 
 /// Merges the rows of `commands` with the runs that have these `names`, newest first. Opens a run only

@@ -12,6 +12,7 @@ mod entry;
 use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
+use std::time::SystemTime;
 
 use maud::{DOCTYPE, Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
@@ -156,19 +157,28 @@ impl Page {
 
     /// Writes the page into `directory`, along with the `page.json` from which `swelkie serve`
     /// lists it, and the `printed` text and the `exit_status` of its command for `swelkie show`.
+    /// `started` is the time at which that command started.
     ///
     /// The server finds the directories that are two levels below its store, such as `hunt/7-1`.
     ///
     /// # Errors
     /// Returns an error if a file cannot be written.
-    pub fn save(&self, directory: &Path, printed: &str, exit_status: ExitStatus) -> io::Result<()> {
+    #[expect(clippy::disallowed_methods, reason = "records when the page was saved")]
+    pub fn save(
+        &self,
+        directory: &Path,
+        printed: &str,
+        exit_status: ExitStatus,
+        started: SystemTime,
+    ) -> io::Result<()> {
         let [page, entry, text] = self.kind.files(directory)?;
         let earlier = SavedPage::open(directory, &[]).map(|page| page.entry.files);
         self.attachments
             .save(directory, &earlier.unwrap_or_default())?;
         text.write(format!("{}\n{printed}", OutputKind::PRINTED_HEADING))?;
         page.write(self.render())?;
-        entry.write(serde_json::to_vec(&PageEntry::new(self, exit_status))?)
+        let description = PageEntry::new(self, exit_status, started..SystemTime::now());
+        entry.write(serde_json::to_vec(&description)?)
     }
 
     pub(crate) fn render_with(&self, additions: &Additions) -> String {

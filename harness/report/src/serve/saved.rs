@@ -1,6 +1,5 @@
 //! The saved pages of suites, hunts and experiments in a store.
 
-use std::cmp::Reverse;
 use std::ffi::OsString;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -21,7 +20,8 @@ pub(crate) struct SavedPage {
     /// The path components of its directory, relative to the store.
     pub directory: Vec<OsString>,
     pub entry: PageEntry,
-    pub modified: SystemTime,
+    /// The time at which the page was saved. For an earlier release, it is the time of the file.
+    pub saved: SystemTime,
 }
 
 impl SavedPage {
@@ -36,10 +36,11 @@ impl SavedPage {
 
         let mut json = Vec::new();
         file.take(MAX_ENTRY_BYTES).read_to_end(&mut json)?;
+        let entry: PageEntry = serde_json::from_slice(&json)?;
         Ok(SavedPage {
             directory: directory.to_vec(),
-            entry: serde_json::from_slice(&json)?,
-            modified,
+            saved: entry.saved().unwrap_or(modified),
+            entry,
         })
     }
 
@@ -54,7 +55,7 @@ impl SavedPage {
     }
 }
 
-/// Returns the readable pages in `store`, newest first.
+/// Returns the readable pages in `store`.
 pub(crate) fn list(store: &Path) -> io::Result<Vec<SavedPage>> {
     let mut pages = Vec::new();
     for directory in archive::directories_with(store, PageEntry::FILE)? {
@@ -62,8 +63,6 @@ pub(crate) fn list(store: &Path) -> io::Result<Vec<SavedPage>> {
             pages.push(page);
         }
     }
-
-    pages.sort_by_key(|page| Reverse(page.modified));
     Ok(pages)
 }
 
@@ -101,7 +100,10 @@ pub fn printed_in(directory: &Path) -> io::Result<(String, Option<ExitStatus>)> 
 /// Returns the path of the newest page in `store`, and the time at which it was saved.
 #[must_use]
 pub fn newest_page(store: &Path) -> Option<(PathBuf, SystemTime)> {
-    let page = list(store).ok()?.into_iter().next()?;
+    let page = list(store)
+        .ok()?
+        .into_iter()
+        .max_by_key(|page| page.saved)?;
     let directory = store.join(PathBuf::from_iter(page.directory));
-    Some((directory.join(page.entry.kind.file_name()), page.modified))
+    Some((directory.join(page.entry.kind.file_name()), page.saved))
 }

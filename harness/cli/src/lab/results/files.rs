@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use anyhow::{Result, anyhow};
 use swelkie_lab::experiment::store::{Record, ResultStore};
@@ -22,6 +23,8 @@ pub(crate) struct ResultFiles {
     pub directory: PathBuf,
     /// The results directory, which keeps the copies of replaced files.
     pub store: PathBuf,
+    /// The time at which the command started.
+    pub started: SystemTime,
     pub metrics: OutputFile,
     pub thresholds: OutputFile,
     page: OutputFile,
@@ -33,6 +36,7 @@ impl ResultFiles {
     ///
     /// # Errors
     /// Returns a usage error that names the file, and suggests choosing a directory with `option`.
+    #[expect(clippy::disallowed_methods, reason = "records the start time")]
     pub(crate) fn new(directory: &Path, store: &Path, option: &str) -> Result<ResultFiles> {
         let check = || -> io::Result<ResultFiles> {
             let file = |name, kind| OutputFile::in_store(&directory.join(name), kind);
@@ -41,6 +45,7 @@ impl ResultFiles {
             Ok(ResultFiles {
                 directory: directory.to_owned(),
                 store: store.to_owned(),
+                started: SystemTime::now(),
                 metrics: file("metrics.csv", OutputKind::Metrics)?.keeping_copies(Some(store)),
                 thresholds: file("thresholds.csv", OutputKind::Thresholds)?
                     .keeping_copies(Some(store)),

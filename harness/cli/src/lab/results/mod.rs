@@ -321,7 +321,12 @@ fn save_page(
         if results.is_partial(experiment) {
             status = status.max(ExitStatus::Inconclusive);
         }
-        page(experiment, results, &files.store).save(&files.directory, &summary, status)?;
+        page(experiment, results, &files.store).save(
+            &files.directory,
+            &summary,
+            status,
+            files.started,
+        )?;
     }
     Ok(())
 }

@@ -137,7 +137,8 @@ fn lists_and_serves_saved_pages() {
             facts: vec![Fact::new("program", HOSTILE)],
             body: Default::default(),
         };
-        page.save(&directory, "", ExitStatus::Failure).unwrap();
+        page.save(&directory, "", ExitStatus::Failure, std::time::UNIX_EPOCH)
+            .unwrap();
 
         let url = format!("/{name}/{}", kind.file_name());
         let index = server.page("/");
