@@ -38,6 +38,7 @@ A run's history and journal are JSON lines, which jq and DuckDB read directly:
 
 /// The arguments of `swelkie report`.
 #[derive(Args, Clone, Debug)]
+#[command(mut_arg("run", |argument| argument.help("The directory of a result, or its name from `swelkie show --list` [default: the latest result, or the latest run with --from, --to or --limit]")))]
 pub(crate) struct ReportArguments {
     #[command(flatten)]
     selection: RunSelector,
@@ -45,14 +46,14 @@ pub(crate) struct ReportArguments {
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Omit messages sent before this time
-    #[arg(long, value_name = "TIME", default_value = "0s", allow_negative_numbers = true, value_parser = parse::seconds)]
-    from: Duration,
+    #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = parse::seconds)]
+    from: Option<Duration>,
     /// Omit messages sent at this time or later
     #[arg(long, value_name = "TIME", allow_negative_numbers = true, value_parser = parse::seconds)]
     to: Option<Duration>,
-    /// Include only the first N messages
-    #[arg(long, value_name = "N", default_value = "1500000", allow_negative_numbers = true, value_parser = parse::count)]
-    limit: usize,
+    /// Include only the first N messages [default: 1500000]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::count)]
+    limit: Option<usize>,
     /// Open the report in a browser
     #[arg(long)]
     open: bool,
@@ -61,15 +62,16 @@ pub(crate) struct ReportArguments {
 impl ReportArguments {
     /// Returns the messages that `--from`, `--to` and `--limit` select.
     fn window(&self) -> Result<Window> {
+        let from = self.from.unwrap_or_default();
         let window = Window {
-            from: (Time::ZERO + self.from).nanos(),
+            from: (Time::ZERO + from).nanos(),
             to: self.to.map_or(Time::MAX, |to| Time::ZERO + to).nanos(),
-            limit: self.limit,
+            limit: self.limit.unwrap_or(HtmlOptions::default().window.limit),
         };
         if window.from >= window.to {
             bail_usage!(
                 "the time range is empty: --from {} is not before --to {}",
-                short_duration(self.from),
+                short_duration(from),
                 short_duration(self.to.unwrap_or_default())
             );
         }
@@ -81,21 +83,19 @@ impl ReportArguments {
 pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
     // The options that shape a report apply only to a single run.
     let window = arguments.window()?;
-    let is_whole = window == HtmlOptions::default().window;
-    let path = if is_whole
-        && arguments.out.is_none()
-        && let Some(page) = arguments.selection.page()
-    {
-        print(&format!("{}\n", page.display()))?;
-        page
-    } else if let Some(page) = arguments.selection.named_page() {
-        match &arguments.out {
-            Some(path) if is_whole => copy_page(&page, path)?,
-            _ => bail_usage!(
-                "--from, --to and --limit need a single run\n\
-                 help: leave them out, or name a run from `swelkie show --list --all`"
-            ),
+    let is_whole = arguments.from.is_none() && arguments.to.is_none() && arguments.limit.is_none();
+    let path = if is_whole && let Some(page) = arguments.selection.page() {
+        if let Some(path) = &arguments.out {
+            copy_page(&page, path)?
+        } else {
+            print(&format!("{}\n", page.display()))?;
+            page
         }
+    } else if arguments.selection.named_page().is_some() {
+        bail_usage!(
+            "--from, --to and --limit need a single run\n\
+             help: leave them out, or name a run from `swelkie show --list --all`"
+        );
     } else {
         write_report(arguments, window)?
     };

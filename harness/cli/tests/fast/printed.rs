@@ -109,6 +109,25 @@ fn data_is_saved_beside_the_page() {
 }
 
 #[test]
+fn report_is_the_same_with_and_without_a_file_to_write() {
+    let project = Project::new();
+    let kind = |options: &str| {
+        project.run(&format!("report {options} --out copy.html"));
+        let page = project.read("copy.html");
+        let (_, rest) = page.split_once(" data-page=\"").unwrap();
+        rest.split('"').next().unwrap().to_owned()
+    };
+    project.run(&format!("{COMPARE} --keep all"));
+    assert_eq!(
+        ["", "store/latest", "--from 0s"].map(kind),
+        ["compare", "run", "run"]
+    );
+
+    project.run("test -w echo --builtin echo --sim --time-limit 1");
+    assert_eq!(kind(""), "run");
+}
+
+#[test]
 fn list_has_one_row_for_each_command() {
     let project = Project::new();
     project.run("test -w echo --builtin echo --sim --time-limit 1");
