@@ -168,8 +168,9 @@ impl MergedExperiment {
         // Use only the last component of the name. It comes from a downloaded file, and must not
         // lead out of the store.
         let directory_name = Path::new(&merge.name).file_name().unwrap_or_default();
+        let lab = store.join("lab");
         Ok(MergedExperiment {
-            files: ResultFiles::new(&store.join("lab").join(directory_name), store, "--store")?,
+            files: ResultFiles::new(&lab.join(directory_name), &lab, "--store")?,
             experiment: Experiment {
                 name: safe(&merge.name),
                 title: shard.title,
