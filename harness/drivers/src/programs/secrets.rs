@@ -4,19 +4,29 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::env;
 
-use memchr::memchr;
+use memchr::{memchr, memchr2};
 
 /// The text before the name of a variable that the JVM announces.
 const PREFIX: &str = "Picked up ";
 
-/// The variables whose values the JVM prints on stderr when it starts.
-const ANNOUNCED: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"];
+/// The variables that hold the JVM's options. Scripts pass `JAVA_OPTS` to it.
+const VARIABLES: [&str; 4] = [
+    "JAVA_TOOL_OPTIONS",
+    "JDK_JAVA_OPTIONS",
+    "_JAVA_OPTIONS",
+    "JAVA_OPTS",
+];
+
+/// The fields of a crash report that have the options, up to their colons. The first comes with the end
+/// of its heading, because other programs may log their command line too.
+const REPORT_FIELDS: [&str; 2] = ["-\n\nCommand Line", "\njvm_args"];
 
 /// The length of [`PREFIX`] and the longest name together.
-const MAX_ANNOUNCEMENT_LEN: usize = PREFIX.len() + ANNOUNCED[0].len();
+const MAX_ANNOUNCEMENT_LEN: usize = PREFIX.len() + VARIABLES[0].len();
 
 /// A filter for one stream, which removes `: VALUE` from each line such as
-/// `Picked up JAVA_TOOL_OPTIONS: VALUE`.
+/// `Picked up JAVA_TOOL_OPTIONS: VALUE`. It also removes the options from the report of a crash, which
+/// a JVM prints if it has `-XX:+ErrorFileToStderr` or cannot write a file.
 ///
 /// The line may be split anywhere, because the C library writes it in pieces. The filter holds
 /// nothing back, since only what precedes a byte decides whether that byte is kept.
@@ -35,16 +45,13 @@ impl Redactor {
         let start = kept.len();
 
         let mut rest = self.skip_value(chunk);
-        while let Some(colon) = memchr(b':', rest) {
-            kept.extend_from_slice(&rest[..colon]);
-            match announced_variable(&kept) {
-                Some(name) => {
-                    let value = env::var_os(name).unwrap_or_default();
-                    self.value = Some([b" ", value.as_encoded_bytes()].concat().into());
-                }
-                None => kept.push(b':'),
+        while let Some(index) = memchr2(b':', b'=', rest) {
+            kept.extend_from_slice(&rest[..index]);
+            self.value = expected_value(&kept, rest[index]).map(VecDeque::from);
+            if self.value.is_none() {
+                kept.push(rest[index]);
             }
-            rest = self.skip_value(&rest[colon + 1..]);
+            rest = self.skip_value(&rest[index + 1..]);
         }
         kept.extend_from_slice(rest);
 
@@ -119,12 +126,24 @@ impl StdoutRedactor {
     }
 }
 
-/// Returns the name of the variable whose announcement `text` ends with, if any.
-fn announced_variable(text: &[u8]) -> Option<&'static str> {
-    ANNOUNCED.into_iter().find(|name| {
+/// If options follow `text` and its `separator`, returns what they probably start with.
+fn expected_value(text: &[u8], separator: u8) -> Option<Vec<u8>> {
+    let (prefix, space) = match separator {
+        b'=' => ("\n", ""),
+        _ if REPORT_FIELDS
+            .iter()
+            .any(|field| text.ends_with(field.as_bytes())) =>
+        {
+            return Some(Vec::new());
+        }
+        _ => (PREFIX, " "),
+    };
+    let name = VARIABLES.into_iter().find(|name| {
         let before = text.strip_suffix(name.as_bytes());
-        before.is_some_and(|before| before.ends_with(PREFIX.as_bytes()))
-    })
+        before.is_some_and(|before| before.ends_with(prefix.as_bytes()))
+    })?;
+    let value = env::var_os(name).unwrap_or_default();
+    Some([space.as_bytes(), value.as_encoded_bytes()].concat())
 }
 
 #[cfg(test)]
@@ -133,7 +152,7 @@ mod tests {
 
     #[test]
     fn value_is_removed_wherever_the_line_is_split() {
-        for name in ANNOUNCED {
+        for name in VARIABLES {
             let log = format!("a: b\nNOTE: Picked up {name}: -Dpassword=x:y\nPicked up: c");
             let expected = format!("a: b\nNOTE: Picked up {name}\nPicked up: c");
             for size in 1..=log.len() {
@@ -143,6 +162,16 @@ mod tests {
                 assert_eq!(String::from_utf8_lossy(&kept), expected, "{size}");
             }
         }
+    }
+
+    #[test]
+    fn options_are_removed_from_a_printed_crash_report() {
+        let report =
+            "Command Line: a=b\n---\n\nCommand Line: X\njvm_args: X\n_JAVA_OPTIONS=X\nA=b\n";
+        let mut redactor = Redactor::default();
+        let kept = Vec::from_iter(report.bytes().flat_map(|byte| redactor.redact(&[byte])));
+        let expected = report.replace(": X", "").replace("=X", "");
+        assert_eq!(String::from_utf8_lossy(&kept), expected);
     }
 
     #[test]
